@@ -167,13 +167,16 @@ test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVi
 	@if command -v runsc >/dev/null; then mkdir -p $@; else cd .setup && rm -f runsc_*.deb && apt-get download -qq runsc && \
 		dpkg -x runsc_*.deb runsc.new && rm runsc_*.deb && mv runsc.new runsc; fi
 
-# Under the keys of a single dealer, then under those of 2 to 5. Each half has one file that needs no keys.
+# Under the keys of a single dealer, then under those of 2 to 5.
 SOAK_FHE_KEYS ?= dealer joint
-SOAK_FHE_dealer := sizes malformed flooded circuit top
-SOAK_FHE_joint := sizes malformed flooded joint_circuits top
+SOAK_FHE_dealer := sizes malformed flooded top
+SOAK_FHE_joint := sizes malformed flooded top
 
-.PHONY: soak-fhe soak-fhe-dealer soak-fhe-joint bench-joint
+.PHONY: soak-fhe soak-fhe-released soak-fhe-dealer soak-fhe-joint bench-joint
 soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (an hour; SOAK_FHE_KEYS=dealer or joint: half)
+
+soak-fhe-released: setup ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
+	@SOAK_FHE_CASES=1 nice $(PYTEST) tests/upgrade/test_released_circuits.py
 
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
 	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)

@@ -1,8 +1,7 @@
 """Measures what joint keys cost: ``python -m bench.joint [--parameters plain] [--dealers 3] [--pairs 15]``.
 
 It times one run of each number of dealers, all in this process: every dealer does that much to replay an opened run. Then it
-evaluates under the keys of the most dealers and under a single dealer's, in pairs whose order alternates. The joint epoch has its
-own circuits too, which are compiled for any processor and linked by Veil.
+evaluates under the keys of the most dealers and under a single dealer's, in pairs whose order alternates.
 """
 
 import argparse
@@ -19,13 +18,12 @@ from nacl.public import PrivateKey
 
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.joint import deal_among, one_run, terms_of
-from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.circuits.spec import CircuitSpec, Parameters
 from veil.fhe.encryption import selection
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.joint.circuits import compile_circuits
 from veil.fhe.keys.ceremony_plan import make_plan
-from veil.fhe.material import EpochMaterial, Parameters
+from veil.fhe.material import EpochMaterial
 from veil.types import Epoch
 
 SPECS = (CircuitSpec("default", "choose", 8), CircuitSpec("default", "top", 8, 3))
@@ -34,12 +32,11 @@ SLOWER_MAX = 0.05
 """An evaluation under joint keys may take this much longer, by the median of the pairs."""
 
 
-async def runs(parameters: Parameters, numbers: Sequence[int]) -> None:
+def runs(parameters: Parameters, numbers: Sequence[int]) -> None:
     """Prints the time, the processor time and the traffic of one run for each number of dealers."""
     plan = make_plan(1, 3, 2, SPECS, parameters)
-    client = (await compile_circuits(plan))[0].client
     for dealers in numbers:
-        terms = terms_of(plan, client, dealers, [PrivateKey.generate() for _ in range(plan.members)])
+        terms = terms_of(plan, dealers, [PrivateKey.generate() for _ in range(plan.members)])
         begin_s, cpu_begin_s = time.monotonic(), time.process_time()
         one_run(terms)
         wall_s, cpu_s = time.monotonic() - begin_s, time.process_time() - cpu_begin_s
@@ -102,7 +99,7 @@ def main() -> int:
         parser.error("quartiles need at least 2 pairs")
     verdicts = []
     for parameters in asked.parameters:
-        asyncio.run(runs(parameters, asked.dealers))
+        runs(parameters, asked.dealers)
         verdicts.append(asyncio.run(evaluations(parameters, max(asked.dealers), asked.pairs)))
     print(f"joint keys are {'within' if all(verdicts) else 'NOT within'} {SLOWER_MAX:.0%} of a single dealer's")
     return int(not all(verdicts))

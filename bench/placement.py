@@ -27,14 +27,13 @@ from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
 from veil.errors import ConfigInvalid, FheUnavailable
 from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, circuits_of, lookups
+from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, Parameters, Profile, circuits_of, lookups
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encoding import Encoding, default_encoding
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.keys.ceremony import CeremonyResult, hold_ceremony
-from veil.fhe.material import Parameters, Profile
 from veil.identity import Identity
 from veil.types import Epoch, Figures, Secret
 

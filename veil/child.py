@@ -2,6 +2,7 @@
 way out, no core dumps, an end when the parent ends."""
 
 import ctypes
+import functools
 import logging
 import os
 import resource
@@ -58,9 +59,13 @@ def harden(*, shows_files: bool = False) -> None:
 
 
 def rss_bytes() -> int:
-    """Resident memory of this process."""
-    with open("/proc/self/statm") as statm:
-        return int(statm.read().split()[1]) * resource.getpagesize()
+    """Resident memory of this process. Only the first call opens a file."""
+    return int(os.pread(_statm(), 256, 0).split()[1]) * resource.getpagesize()
+
+
+@functools.cache
+def _statm() -> int:
+    return os.open("/proc/self/statm", os.O_RDONLY)
 
 
 def watch_memory(limit_bytes: int) -> None:

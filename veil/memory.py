@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TextIO
 
 LARGE_BYTES = 1 << 20
 """What is this large is a mapping of its own, and the system's again as soon as it is freed. (Left alone, glibc raises its limit
@@ -53,17 +54,19 @@ def without_authorities() -> Iterator[None]:
             os.environ[_AUTHORITIES] = before
 
 
-def give_back() -> None:
+def give_back(smaps: TextIO | None = None) -> None:
     """After a start, or something large: what it needed and nobody needs again is the system's.
 
     That is garbage, the free pages in the middle of the heap, and what loading libraries has read of their files. The last stays
     in the page cache and only counts as this process's no more; what is used again is there again at once.
+
+    A process that may open no file passes its ``smaps``, open.
     """
     gc.collect()
     libc = ctypes.CDLL(None)
     if hasattr(libc, "malloc_trim"):
         libc.malloc_trim(ctypes.c_size_t(0))
-    for start, end in unchanged_files(Path("/proc/self/smaps").read_text()):
+    for start, end in unchanged_files(smaps.read() if smaps else Path("/proc/self/smaps").read_text()):
         libc.madvise(ctypes.c_void_p(start), ctypes.c_size_t(end - start), _MADV_DONTNEED)
 
 

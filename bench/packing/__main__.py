@@ -19,9 +19,8 @@ from bench.packing.load import LOADS, MIXES, RESOURCES, History, history
 from bench.packing.plot import bar_chart, scatter_chart
 from bench.packing.policies import Encoded, Exact, Policy
 from bench.packing.sim import simulate
-from veil.fhe.circuits.spec import CircuitSpec, lookups
+from veil.fhe.circuits.spec import CircuitSpec, Profile, lookups
 from veil.fhe.encoding import Name, default_encoding
-from veil.fhe.material import Profile
 from veil.fhe.sizes import GIB
 
 SEEDS = 8

@@ -12,9 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench.packing.load import RESOURCES, Floats, History, Ints
+from veil.fhe.circuits.spec import Profile
 from veil.fhe.encoding import CELLED, INFEASIBLE_LEVEL, Encoding
 from veil.fhe.levels import FINER_LEVELS, SCALES
-from veil.fhe.material import Profile
 
 Bools = NDArray[np.bool_]
 

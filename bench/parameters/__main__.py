@@ -5,7 +5,7 @@ import itertools
 import sys
 
 from bench.parameters import joint, keys, tables
-from veil.fhe.circuits.configuration import DIMENSIONS
+from veil.fhe.circuits.keyset import DIMENSIONS
 from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
 
 
@@ -23,7 +23,8 @@ def main() -> int:
         return int(any(stated < least for stated, least in zip(DIMENSIONS[132], found, strict=True)))
     if asked.measure:
         for parameters, stated in OUTPUT_NOISE_LOG2.items():
-            print(f"{parameters}: outputs have a noise of 2^{keys.output_noise_log2(parameters):.2f}, and 2^{stated} is stated")
+            measured = joint.measured_noise_log2(parameters, 1)
+            print(f"{parameters}: outputs have a noise of 2^{measured:.2f}, and 2^{stated} is stated")
         return 0
     if asked.measure_joint:
         for parameters, dealers in itertools.product(OUTPUT_NOISE_LOG2, joint.DEALERS):

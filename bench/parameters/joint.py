@@ -18,13 +18,13 @@ from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
 from tests.integration.fhe.noise import noise_of
 from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec
+from veil.fhe.circuits.keyset import SUMMED
+from veil.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec, Parameters
 from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
 from veil.fhe.encryption import product, selection
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.joint.noise import variance_ratio
-from veil.fhe.material import Parameters
 from veil.types import Epoch
 
 DEALERS = (1, 2, 3, 5)
@@ -53,7 +53,7 @@ def key_part(parameters: Parameters) -> float:
 
 def summed(places: int) -> int:
     """Bounds how many outputs of look-ups any circuit with so many places adds up in front of a look-up."""
-    return min(places + SHIFTS, keys.SUMMED[132])
+    return min(places + SHIFTS, SUMMED[132])
 
 
 def wrong_on_sum(places: int, dealers: int) -> float:

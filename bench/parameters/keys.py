@@ -11,15 +11,9 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-import numpy as np
-
+from bench.parameters import compiler
 from veil.fhe import values
-from veil.fhe.circuits import configuration
-from veil.fhe.circuits.configuration import DIMENSIONS, SecurityBits
-from veil.fhe.circuits.tables import table
-from veil.fhe.concrete_import import fhe
-from veil.fhe.keys import key_noise
-from veil.fhe.material import Parameters
+from veil.fhe.circuits.keyset import DIMENSIONS, SUMMED, SecurityBits
 
 CURVES: dict[SecurityBits, tuple[float, float]] = {
     128: (-0.025696778711484593, 2.675931372549016),
@@ -28,16 +22,8 @@ CURVES: dict[SecurityBits, tuple[float, float]] = {
 """A binary key of dimension n has the level where log2 of its noise is at least slope * n + bias. These are Concrete's figures
 (``tools/parameter-curves`` in its repository), which its makers fitted with the Lattice Estimator."""
 
-SUMMED: dict[SecurityBits, int] = {128: 15, 132: 16}
-"""No circuit sums more outputs of look-ups than this: a rank of 16 sums 15, and a ``top`` 16."""
-
-MEASURED = 300
-"""The noise of this many outputs is measured, which gives its base-2 logarithm to within 0.06."""
-
 SEARCHED = (range(750, 900), range(600, 750))
 """The dimensions of ordinary and of wide look-ups are searched for in these ranges."""
-
-_odd = table(lambda value: value % 2)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,8 +65,9 @@ def least_deviation(security: SecurityBits, dimension: int) -> float:
 @cache
 def stated(security: SecurityBits) -> KeySet:
     """Compiles the noisiest sum under the stated keys, and returns them. Raises ValueError if the optimiser takes others."""
-    circuit = _noisiest(security, DIMENSIONS[security])
-    if not configuration.has_stated_keys(circuit, "flooded", security):
+    kinds = compiler.with_dimensions(DIMENSIONS[security])
+    circuit = compiler.largest_sum(SUMMED[security], kinds, security)
+    if compiler.keys_of(circuit) != compiler.described(kinds):
         raise ValueError(f"the keys of {security} bits do not keep P_ERROR: run `python -m bench.parameters --search`")
     client = circuit.client.specs.serialize()
     keyset = json.loads(client)["keyset"]
@@ -98,24 +85,6 @@ def smallest() -> tuple[int, int]:
     return SEARCHED[0].start + first, SEARCHED[1].start + second
 
 
-def output_noise_log2(parameters: Parameters, outputs: int = MEASURED) -> float:
-    """Makes keys of 132 bits as a ceremony does, and measures the root mean square of the outputs' noise, of 2^64."""
-
-    def parity(level: Any) -> Any:
-        return _odd(level)
-
-    compiler = fhe.Compiler(configuration.with_output_width(parity, parameters), {"level": "encrypted"})
-    circuit = compiler.compile([np.full(outputs, value) for value in (0, 15)], configuration.configuration(parameters, 132))
-    circuit.keygen()
-    client = circuit.client.specs.serialize()
-    evaluation = fhe.EvaluationKeys.deserialize(key_noise.with_noise(circuit.keys.evaluation.serialize(), client))
-    result = circuit.server.run(circuit.encrypt(np.zeros(outputs, np.int64)), evaluation_keys=evaluation)
-    rows, (_, gates) = values.rows_of(result.serialize()), values.gates(client)
-    secret = values.secret_key(circuit.keys.serialize(), values.lwe(gates[0])["encryption"]["keyId"]).astype(np.uint64)
-    phases = (rows[:, -1] - rows[:, :-1] @ secret).view(np.int64).astype(np.float64)
-    return math.log2(np.mean(phases**2)) / 2
-
-
 def _is_accepted(dimensions: tuple[int, int]) -> bool:
     """Asks in a child, because the compiler aborts on some keys that are too small."""
     child = multiprocessing.get_context("fork").Process(target=_exit_if_accepted, args=(dimensions,))
@@ -127,19 +96,8 @@ def _is_accepted(dimensions: tuple[int, int]) -> bool:
 def _exit_if_accepted(dimensions: tuple[int, int]) -> None:
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    sys.exit(configuration.keys_of(_noisiest(132, dimensions)) != configuration.keys("flooded", dimensions))
-
-
-def _noisiest(security: SecurityBits, dimensions: tuple[int, int]) -> Any:
-    """Returns a circuit with a look-up on the largest sum of look-ups, and a wide output."""
-
-    def parity(level: Any) -> Any:
-        return _odd(np.sum(_odd(level)).reshape((1,)))
-
-    settings = configuration.configuration("flooded", security)
-    settings.keyset_restriction = configuration.restriction(configuration.keys("flooded", dimensions))
-    samples = [np.eye(SUMMED[security], dtype=np.int64)[0] * value for value in (0, 15)]
-    return fhe.Compiler(configuration.with_output_width(parity, "flooded"), {"level": "encrypted"}).compile(samples, settings)
+    kinds = compiler.with_dimensions(dimensions)
+    sys.exit(compiler.keys_of(compiler.largest_sum(SUMMED[132], kinds, 132)) != compiler.described(kinds))
 
 
 def _look_up(switch: dict[str, Any], bootstrap: dict[str, Any]) -> LookUp:

@@ -5,11 +5,10 @@ from collections.abc import Callable, Iterable, Sequence
 
 from bench.parameters import joint, keys, noise
 from bench.parameters.keys import Encryption, KeySet
-from veil.fhe.circuits.configuration import SecurityBits
-from veil.fhe.circuits.spec import CircuitSpec, circuits_of, lookups
+from veil.fhe.circuits.keyset import SecurityBits
+from veil.fhe.circuits.spec import CircuitSpec, Parameters, circuits_of, lookups
 from veil.fhe.decryption import flooding
 from veil.fhe.encryption import product, vectors
-from veil.fhe.material import Parameters
 from veil.fhe.pads import parameters
 
 LEVELS: tuple[SecurityBits, ...] = (132, 128)

@@ -7,7 +7,7 @@ published from one whose node then has all blobs.
 from collections.abc import Mapping
 from pathlib import Path
 
-from veil.ceremony.publication import material_digests
+from veil.ceremony.publication import blobs_of
 from veil.errors import ConfigInvalid, NotFound, Untrusted
 from veil.mesh.blobs import BlobStore
 from veil.types import Digest
@@ -54,11 +54,6 @@ def load_epoch(directory: Path) -> tuple[KeyEpoch, BlobStore]:
             f"{directory} is incomplete or damaged: {error.message}", hint="copy it again, or hold a new ceremony"
         ) from error
     return epoch, store
-
-
-def blobs_of(epoch: KeyEpoch) -> list[Digest]:
-    """Every blob that an epoch names: public material and sealed shares."""
-    return [*material_digests(epoch), *(Digest(share) for share in epoch.shares)]
 
 
 def hand_over(directory: Path, store: BlobStore) -> KeyEpoch:

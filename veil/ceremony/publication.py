@@ -3,12 +3,13 @@
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
-from veil.errors import Untrusted
+from veil.errors import ConfigInvalid, Untrusted
+from veil.fhe.circuits.spec import CircuitSpec, check_spec
 from veil.fhe.keys.ceremony import CeremonyResult
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import encode, sha256
-from veil.wire.nodes import CircuitInfo, KeyEpoch
+from veil.wire.nodes import NO_ARCHIVE, CircuitInfo, KeyEpoch
 
 
 def publication(
@@ -31,14 +32,7 @@ def publication(
         public_key=keep(material.public_key),
         evaluation_keys=keep(material.evaluation_keys),
         circuits=tuple(
-            CircuitInfo(
-                name=circuit.name,
-                profile=circuit.profile,
-                shape=circuit.shape,
-                candidates=circuit.candidates,
-                server=keep(circuit.server),
-                client=keep(circuit.client),
-            )
+            CircuitInfo(name=circuit.name, profile=circuit.profile, shape=circuit.shape, candidates=circuit.candidates)
             for circuit in material.circuits
         ),
         encoding=keep(material.encoding),
@@ -53,13 +47,33 @@ def publication(
 
 
 def material_digests(epoch: KeyEpoch) -> list[Digest]:
-    """The public blobs of an epoch, the large one last."""
-    circuits = [digest for circuit in epoch.circuits for digest in (circuit.server, circuit.client)]
-    return [Digest(digest) for digest in (epoch.public_key, epoch.encoding, epoch.known_input, *circuits, epoch.evaluation_keys)]
+    """The public blobs of an epoch that this release reads, the large one last. None of them is code."""
+    return [Digest(digest) for digest in (epoch.public_key, epoch.encoding, epoch.known_input, epoch.evaluation_keys)]
+
+
+def blobs_of(epoch: KeyEpoch) -> list[Digest]:
+    """Every blob that an epoch names: public material, sealed shares, and the archives that members before 0.8.0 fetch."""
+    archives = [digest for circuit in epoch.circuits for digest in (circuit.server, circuit.client) if digest != NO_ARCHIVE]
+    return [*material_digests(epoch), *map(Digest, (*archives, *epoch.shares))]
+
+
+def circuits_named(epoch: KeyEpoch) -> tuple[CircuitSpec, ...]:
+    """The release's circuits that the epoch names. Raises Untrusted if it names none, or one that this release lacks."""
+    specs = tuple(CircuitSpec(one.profile, one.shape, one.candidates, one.marks) for one in epoch.circuits)
+    hint = "update Veil, or ask an administrator of the cluster to publish a new epoch"
+    if not specs or [spec.name for spec in specs] != [one.name for one in epoch.circuits]:
+        raise Untrusted(f"epoch {epoch.epoch} names no circuit, or gives one the name of another", hint=hint)
+    try:
+        for spec in specs:
+            check_spec(spec)
+    except ConfigInvalid as error:
+        raise Untrusted(f"epoch {epoch.epoch} does not fit this version of Veil: {error.message}", hint=hint) from error
+    return specs
 
 
 def material_of(epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> EpochMaterial:
-    """The epoch's artifacts from its blobs. Raises Untrusted when one is missing or has another digest."""
+    """The epoch's artifacts from its blobs. Raises Untrusted when one is missing or has another digest, and as
+    :func:`circuits_named` does."""
     for digest in material_digests(epoch):
         if digest not in blobs or sha256(blobs[digest]) != digest:
             raise Untrusted(f"the epoch's blob {digest.hex()[:16]} is not what the chain names")
@@ -74,17 +88,7 @@ def material_of(epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> EpochMaterial
         threshold=epoch.threshold,
         public_key=blob(epoch.public_key),
         evaluation_keys=blob(epoch.evaluation_keys),
-        circuits=tuple(
-            CircuitMaterial(
-                name=circuit.name,
-                profile=circuit.profile,
-                shape=circuit.shape,
-                candidates=circuit.candidates,
-                server=blob(circuit.server),
-                client=blob(circuit.client),
-            )
-            for circuit in epoch.circuits
-        ),
+        circuits=circuits_named(epoch),
         encoding=blob(epoch.encoding),
         known_input=blob(epoch.known_input),
         classes=tuple(Digest(known) for known in epoch.classes),

@@ -2,7 +2,7 @@
 
 Concrete's metadata asks for torch (6 GB), but only two extensions that Veil does not use name it, in tables built at import.
 So a stand-in answers those names while Concrete is imported and is gone afterwards; a call of such an extension fails.
-The node process never imports this module: only the evaluator's child, the ceremony's child and tests do.
+The node process never imports this module: only a single dealer's child, benchmarks and tests do.
 """
 
 import sys

@@ -1,36 +1,13 @@
 """Packs everything public about one key epoch as bytes, which nodes fetch as blobs and children get through a pipe."""
 
 from dataclasses import dataclass
-from typing import Literal
 
 import msgspec
 
 from veil.errors import CiphertextInvalid
 from veil.fhe import frames
-from veil.types import Digest, Epoch, marks_of
-
-Parameters = Literal["plain", "flooded"]
-Profile = Literal["default", "precise"]
-Shape = Literal["choose", "rank", "pairs", "top"]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CircuitMaterial:
-    """Holds one registered circuit."""
-
-    name: str
-    profile: Profile
-    shape: Shape
-    candidates: int
-    server: bytes
-    """Concrete's server archive holds the compiled circuit."""
-    client: bytes
-    """Concrete's client specification (JSON) gives the types of inputs and outputs."""
-
-    @property
-    def marks(self) -> int:
-        """Returns how many marks the circuit asks for, which its name says."""
-        return marks_of(self.shape, self.name)
+from veil.fhe.circuits.spec import CircuitSpec, Parameters
+from veil.types import Digest, Epoch
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,7 +20,8 @@ class EpochMaterial:
     threshold: int
     public_key: bytes
     evaluation_keys: bytes
-    circuits: tuple[CircuitMaterial, ...]
+    circuits: tuple[CircuitSpec, ...]
+    """The epoch only names its circuits: they come with the release."""
     encoding: bytes
     known_input: bytes
     """Holds a demand, and telemetry for each candidate of the first circuit, framed (:mod:`veil.fhe.frames`)."""
@@ -63,15 +41,12 @@ class EpochMaterial:
             parameters=self.parameters,
             members=self.members,
             threshold=self.threshold,
-            circuits=[(circuit.name, circuit.profile, circuit.shape, circuit.candidates) for circuit in self.circuits],
+            circuits=self.circuits,
             classes=[digest.hex() for digest in self.classes],
             flooding_bits=self.flooding_bits,
             max_decryptions=self.max_decryptions,
         )
-        blobs = [self.public_key, self.evaluation_keys, self.encoding, self.known_input]
-        for circuit in self.circuits:
-            blobs += [circuit.server, circuit.client]
-        return [msgspec.json.encode(head), *blobs]
+        return [msgspec.json.encode(head), self.public_key, self.evaluation_keys, self.encoding, self.known_input]
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "EpochMaterial":
@@ -79,11 +54,7 @@ class EpochMaterial:
         parts = frames.unpack(data)
         try:
             head = msgspec.json.decode(parts[0], type=_Head)
-            public_key, evaluation_keys, encoding, known_input, *rest = parts[1:]
-            circuits = tuple(
-                CircuitMaterial(name=name, profile=profile, shape=shape, candidates=candidates, server=server, client=client)
-                for (name, profile, shape, candidates), server, client in zip(head.circuits, rest[::2], rest[1::2], strict=True)
-            )
+            public_key, evaluation_keys, encoding, known_input = parts[1:]
             classes = tuple(Digest(bytes.fromhex(digest)) for digest in head.classes)
         except (msgspec.DecodeError, ValueError, IndexError) as error:
             raise CiphertextInvalid(f"the epoch's artifacts are not understood: {error}", hint="fetch them again") from error
@@ -94,7 +65,7 @@ class EpochMaterial:
             threshold=head.threshold,
             public_key=public_key,
             evaluation_keys=evaluation_keys,
-            circuits=circuits,
+            circuits=head.circuits,
             encoding=encoding,
             known_input=known_input,
             classes=classes,
@@ -108,7 +79,7 @@ class _Head(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     parameters: Parameters
     members: int
     threshold: int
-    circuits: list[tuple[str, Profile, Shape, int]]
+    circuits: tuple[CircuitSpec, ...]
     classes: list[str]
     flooding_bits: int
     max_decryptions: int

@@ -1,8 +1,7 @@
-"""Writes and reads Concrete's serialised values without Concrete's own client.
+"""Writes and reads keys in Concrete's serialised form, without Concrete's own classes.
 
-Concrete can only encrypt with the secret key, and only shows decrypted outputs. Veil encrypts under a public key and decrypts
-by a quorum, so it puts raw LWE rows into values and takes them out again. The type description of a value comes from the
-circuit's own client specification, because Concrete compares it exactly. Used by the evaluator's child and the ceremony.
+A client specification describes the keys (:func:`veil.fhe.circuits.keyset.specification`). The evaluator's child and the
+ceremonies use this module.
 """
 
 import json
@@ -18,9 +17,6 @@ import numpy.typing as npt
 
 from veil.errors import CiphertextInvalid
 
-Rows = npt.NDArray[np.uint64]
-"""Rows have LWE ciphertexts in the last axis: the mask, then the body."""
-
 capnp: Any = _pycapnp
 """The module's names are made at run time, so no type checker sees them."""
 
@@ -29,7 +25,8 @@ _TRAVERSAL_WORDS = 1 << 40
 
 
 @lru_cache(maxsize=1)
-def _schema() -> Any:
+def schema() -> Any:
+    """Returns the messages' types. The first call reads their file."""
     capnp.remove_import_hook()
     return capnp.load(str(Path(__file__).parent / "schema" / "concrete_values.capnp"))
 
@@ -63,30 +60,9 @@ def lwe(gate: dict[str, Any]) -> dict[str, Any]:
     return description
 
 
-def craft(gate: dict[str, Any], rows: Rows) -> bytes:
-    """Returns the serialised value that puts ``rows`` on ``gate``. Raises CiphertextInvalid for the wrong shape."""
-    shape = tuple(gate["rawInfo"]["shape"]["dimensions"])
-    if rows.shape != shape:
-        raise CiphertextInvalid(
-            f"ciphertext rows of shape {rows.shape} for an input of shape {shape}", hint="check the epoch's circuits"
-        )
-    value = _schema().Value.new_message()
-    _fill(value, {"rawInfo": gate["rawInfo"], "typeInfo": gate["typeInfo"]})
-    value.init("payload").init("data", 1)[0] = np.ascontiguousarray(rows, dtype="<u8").tobytes()
-    data: bytes = value.to_bytes()
-    return data
-
-
-def rows_of(value: bytes) -> Rows:
-    """Returns the raw LWE rows of a serialised value, in its concrete shape."""
-    with _schema().Value.from_bytes(value, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
-        shape = tuple(message.rawInfo.shape.dimensions)
-        return np.frombuffer(b"".join(message.payload.data), dtype="<u8").reshape(shape).astype(np.uint64)
-
-
 def secret_key(keyset: bytes, key_id: int) -> npt.NDArray[np.int64]:
     """Returns the bits of one secret key out of a serialised keyset. Only the ceremony holds such bytes."""
-    with _schema().Keyset.from_bytes(keyset, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
+    with schema().Keyset.from_bytes(keyset, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
         for key in message.client.lweSecretKeys:
             if key.info.id == key_id:
                 return np.frombuffer(b"".join(key.payload.data), dtype="<u8").astype(np.int64)
@@ -100,7 +76,7 @@ KEY_KINDS = ("lweBootstrapKeys", "lweKeyswitchKeys")
 def evaluation_keys(client: bytes, fill: Callable[[str, int], bytes]) -> bytes:
     """Returns serialised evaluation keys as a client specification asks for them, each payload ``fill(its name, its bytes)``."""
     keyset = json.loads(client)["keyset"]
-    message = _schema().EvaluationKeyset.new_message()
+    message = schema().EvaluationKeyset.new_message()
     for kind, words in zip(KEY_KINDS, (_bootstrap_words, _keyswitch_words), strict=True):
         for index, (info, key) in enumerate(zip(keyset[kind], message.init(kind, len(keyset[kind])), strict=True)):
             _fill(key.init("info"), info)
@@ -139,7 +115,7 @@ class SeededKey:
 
 def seeded_keys(evaluation_keys: bytes) -> list[list[SeededKey]]:
     """Returns the keys of each of KEY_KINDS, in order."""
-    with _schema().EvaluationKeyset.from_bytes(evaluation_keys, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
+    with schema().EvaluationKeyset.from_bytes(evaluation_keys, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
         return [
             [SeededKey(key.info.params.to_dict(), b"".join(key.payload.data)) for key in getattr(message, kind)]
             for kind in KEY_KINDS

@@ -166,18 +166,22 @@ class SealingReport(ClassReport, frozen=True, tag="veil/class-report.2"):
     """An X25519 public key."""
 
 
+NO_ARCHIVE = bytes(32)
+"""An epoch has this in place of a digest of compiled code. Nodes before 0.8.0 read such an epoch, but cannot evaluate in it."""
+
+
 class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
-    """Describes one registered circuit: its profile, shape and size, and the digests of its server part and public parameters."""
+    """Names one circuit of the release by its profile, shape and size (:mod:`veil.fhe.circuits.programs`)."""
 
     name: Name
     """The circuit's name, which is unique in its epoch, for example ``default-choose-4``."""
     profile: Profile
     shape: Shape
     candidates: Annotated[int, Meta(ge=1, le=64)]
-    server: Bytes32
-    """Digest of Concrete's server archive."""
-    client: Bytes32
-    """Digest of Concrete's client specification."""
+    server: Bytes32 = NO_ARCHIVE
+    """An epoch from before 0.8.0 has the digest of compiled code here, for nodes of its time. This release never reads it."""
+    client: Bytes32 = NO_ARCHIVE
+    """The same goes for the digest of that code's specification."""
 
     def __post_init__(self) -> None:
         if self.marks > self.candidates:

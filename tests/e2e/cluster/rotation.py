@@ -10,7 +10,7 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 
 HEAD = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata:\n  name: all\nspec:\n  members:\n"
 PLAIN = ("--parameters", "plain")
-"""As `veil dev` has it: quicker to compile."""
+"""As `veil dev` has it: quicker to make."""
 
 CEREMONY_TIMEOUT_S = 240.0
 

@@ -1,4 +1,4 @@
-"""Two dealers hold a joint ceremony with the real mathematics, compiler and evaluator. Only their posts are in memory."""
+"""Two dealers hold a joint ceremony with the real mathematics and evaluator. Only their posts are in memory."""
 
 import asyncio
 from pathlib import Path

@@ -6,6 +6,7 @@ from tests.integration.cli.registry_place import Place
 from tests.unit.node.epochs.published import MATERIAL, others, sealed_to
 from veil.ceremony.epoch_files import save_epoch
 from veil.ceremony.publication import publication
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.keys.ceremony import CeremonyResult
 from veil.types import Epoch
 
@@ -13,7 +14,7 @@ from veil.types import Epoch
 def dealt(place: Place, number: int, *, sealed: bool) -> str:
     """Returns the directory of a ceremony whose committee is outside the cluster: the guard is about all members."""
     (choose,), committee = MATERIAL.circuits, others()
-    circuits = (choose, replace(choose, name="default-top-2-of-4", shape="top")) if sealed else (choose,)
+    circuits = (choose, CircuitSpec("default", "top", 4, 2)) if sealed else (choose,)
     material = replace(MATERIAL, epoch=Epoch(number), circuits=circuits)
     directory = place.root / f"epoch-{number}"
     save_epoch(directory, *publication(CeremonyResult(material, sealed_to(*committee)), committee))

@@ -9,12 +9,12 @@ from msgspec import structs
 from nacl.public import PrivateKey, SealedBox
 
 from tests.integration.fhe.dealt import Dealt, deal
+from veil.fhe.circuits import keyset
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.keyshare import from_pieces
 from veil.fhe.encoding import Encoding, default_encoding
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.joint import epoch as joint_epoch
-from veil.fhe.joint.circuits import compile_circuits
 from veil.fhe.joint.layout import KeyLayout
 from veil.fhe.joint.parts import JointKeys, add_up
 from veil.fhe.joint.run import DealerRun, RunTerms, play
@@ -32,9 +32,9 @@ class JointlyDealt(Dealt):
     dealers_shares: tuple[Secret, ...]
 
 
-def terms_of(plan: CeremonyPlan, client: bytes, dealers: int, sealing_keys: list[PrivateKey]) -> RunTerms:
+def terms_of(plan: CeremonyPlan, dealers: int, sealing_keys: list[PrivateKey]) -> RunTerms:
     return RunTerms(
-        layout=KeyLayout.of(client),
+        layout=KeyLayout.of(keyset.specification(plan.parameters, keyset.security_of(plan.circuits))),
         epoch=plan.epoch,
         dealers=dealers,
         sealing_keys=tuple(bytes(key.public_key) for key in sealing_keys),
@@ -57,10 +57,9 @@ async def deal_jointly(
 ) -> JointlyDealt:
     """Returns an epoch that 2 of 3 members decrypt, and whose known answer the dealers have opened."""
     plan = make_plan(epoch, 3, 2, circuits, parameters)
-    compiled = await compile_circuits(plan)
     sealing_keys = [PrivateKey.generate() for _ in range(plan.members)]
-    keys, own = await asyncio.to_thread(one_run, terms_of(plan, compiled[0].client, dealers, sealing_keys))
-    material = joint_epoch.material_of_keys(plan, encoding, compiled, keys, dealers)
+    keys, own = await asyncio.to_thread(one_run, terms_of(plan, dealers, sealing_keys))
+    material = joint_epoch.material_of_keys(plan, encoding, keys, dealers)
     known, result = await joint_epoch.known_answer(material)
     assert joint_epoch.is_right(material, result, [joint_epoch.known_partial(share, result, dealers) for share in own])
     name, shares = PublicKey.from_bytes(keys.public_key).name, []

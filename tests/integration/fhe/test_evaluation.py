@@ -148,7 +148,7 @@ async def test_a_cancelled_caller_does_not_cost_the_child(world, evaluator: Chil
 
 
 async def test_an_evaluator_sleeps_once_it_has_answered(world, evaluator: ChildEvaluator) -> None:
-    """Left alone, OpenMP's threads look for more work for 0.2 s, each on a core of its own."""
+    """No thread goes on looking for work."""
     await evaluator.evaluate(CIRCUIT, world.encryptor.demand(SMALL), [])
     child = psutil.Process(evaluator.child_pid)
     before = child.cpu_times()

@@ -5,7 +5,9 @@ import json
 import numpy as np
 import pytest
 
+from tests.integration.fhe.concrete import concrete_client
 from veil.fhe import values
+from veil.fhe.circuits.keyset import INPUT_SECRET
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.decryption.threshold import FIELD
@@ -22,26 +24,21 @@ SEED = 0x5EED_0000_0000_0001_5EED
 
 
 def test_the_secret_key_follows_from_the_systems_seed(monkeypatch: pytest.MonkeyPatch) -> None:
-    from veil.fhe.circuits.build import compiled
-
     monkeypatch.setattr(ceremony_child.secrets, "randbits", lambda bits: SEED)
     _, *shares = ceremony_child.hold(make_plan(Epoch(1), 3, 2, SPECS, "plain"), default_encoding())
     monkeypatch.undo()
     first, second = (KeyShare.from_secret(Secret(share)).values for share in shares[:2])
     one, two = (lagrange_at_zero(member, [1, 2], FIELD) for member in (1, 2))
     dealt = [(one * a + two * b) % FIELD for a, b in zip(first, second, strict=True)]
-    circuit = compiled(SPECS, "plain")[SPECS[0]]
-    circuit.keygen(seed=SEED)
-    key_id = values.lwe(values.gates(circuit.client.specs.serialize())[1][0])["encryption"]["keyId"]
-    assert dealt == values.secret_key(circuit.keys.serialize(), key_id).tolist()
+    client = concrete_client("plain", 128)
+    client.keygen(secret_seed=SEED)
+    assert dealt == values.secret_key(client.keys.serialize(), INPUT_SECRET).tolist()
 
 
 def test_evaluation_keys_have_noise_that_the_processor_does_not_know() -> None:
-    from veil.fhe.evaluation.probe_child import compiled
-
-    circuit = compiled("plain")
-    circuit.client.keygen(True)
-    client, given = circuit.client.specs.serialize(), circuit.keys.evaluation.serialize()
+    maker = concrete_client("plain", 128)
+    maker.keygen()
+    client, given = maker.specs.serialize(), maker.keys.evaluation.serialize()
     keyset = json.loads(client)["keyset"]
     deviations = [key["params"]["variance"] ** 0.5 for kind in values.KEY_KINDS for key in keyset[kind]]
     before, after = values.payloads(given), values.payloads(key_noise.with_noise(given, client))

@@ -15,12 +15,13 @@ import pytest
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import OF_FOUR
 from tests.seeds import seed_or
-from veil.fhe import values
-from veil.fhe.circuits import clear, tables
+from veil.fhe.circuits import clear, programs, tables
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.circuits.torus import Numbers
 from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, MESSAGE_BITS, SLOTS, VALUES
-from veil.fhe.encryption import publickey, ring, selection, vectors
+from veil.fhe.encryption import ring, selection, vectors
 from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.fhe.evaluation.look_ups import EvaluationKeys
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600)]
 
@@ -164,27 +165,17 @@ async def test_a_demander_gets_the_marks_of_some_honest_tables(sealed_world, sea
             assert tuple(world.open(done.result)) in honest
 
 
-async def test_a_circuit_whose_scores_are_not_closed_lets_out_what_no_honest_table_gives(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_circuit_whose_scores_are_not_closed_lets_out_what_no_honest_table_gives(
+    world, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The property can fail: with levels as scores, what is past the padding bit beats every honest candidate."""
-    from veil.fhe.circuits import build
-    from veil.fhe.concrete_import import fhe
-
-    spec = WHOLE
+    keys = EvaluationKeys(world.ceremony.material.evaluation_keys, "plain")
+    slots = np.stack([vectors.encode(answers(4)) for _ in range(3)] + [table_of((VALUES + INFEASIBLE_LEVEL, 0))])
+    level = selection.selector(world.key, world.raw_demand()).select(world.key.encrypt(slots))[0]
     beaten = []
     for broken in (False, True):
         if broken:
-            monkeypatch.setattr(tables, "scores", tables.table(lambda level: np.minimum(level, INFEASIBLE_LEVEL)))
-            monkeypatch.setattr(tables, "INFEASIBLE", INFEASIBLE_LEVEL)
-        circuit = build.build(spec)
-        circuit.keygen()
-        gate = values.gates(circuit.client.specs.serialize())[0][0]
-        secret = values.secret_key(circuit.keys.serialize(), values.lwe(gate)["encryption"]["keyId"])
-        key = publickey.generate(secret, 2.0**-49.9, 1)
-        slots = np.stack([vectors.encode(answers(4)) for _ in range(3)] + [table_of((VALUES + INFEASIBLE_LEVEL, 0))])
-        demand = vectors.open_demand(selection.encrypt_demand(key, SLOTS_ASKED), key.name)
-        rows = selection.Selector(demand).select(key.encrypt(slots))[0]
-        bits = circuit.decrypt(
-            circuit.server.run(fhe.Value.deserialize(values.craft(gate, rows)), evaluation_keys=circuit.keys.evaluation)
-        )
-        beaten.append(tuple(int(bit) for bit in np.ravel(bits)) not in outcomes(spec, [(4, 0)] * 3 + [None]))
+            monkeypatch.setattr(tables, "scores", lambda level: level.capped(INFEASIBLE_LEVEL))
+        result = vectors.pack_result(world.key.name, programs.run(WHOLE, "plain", Numbers(level, keys)).rows)
+        beaten.append(tuple(world.open(result)) not in outcomes(WHOLE, [(4, 0)] * 3 + [None]))
     assert beaten == [False, True]

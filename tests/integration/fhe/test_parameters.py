@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from veil.fhe.circuits.keyset import P_ERROR, SUMMED, security_of
 from veil.fhe.circuits.spec import CANDIDATES_MAX, epoch_circuits
 from veil.fhe.decryption.flooding import KEY_NOISE_PART
 from veil.fhe.encryption import product, vectors
@@ -24,8 +25,6 @@ def test_the_pages_show_the_derived_tables() -> None:
 
 
 def test_only_epochs_that_seal_their_marks_leave_the_keys_of_released_versions() -> None:
-    from veil.fhe.circuits.configuration import security_of
-
     assert [security_of(epoch_circuits(["default"], [2], sealed=sealed)) for sealed in (False, True)] == [128, 132]
 
 
@@ -43,20 +42,18 @@ def test_every_key_has_the_noise_of_its_level(security, version: int) -> None:
 def test_look_ups_keep_their_error_probability_with_the_noise_that_the_optimiser_does_not_know() -> None:
     """That is the noise of a product of tables, and what a ceremony adds to evaluation keys."""
     from bench.parameters import keys, noise
-    from veil.fhe.circuits.configuration import P_ERROR
 
     stated = keys.stated(132)
     selected, output = product.noise_deviation(noise.public_key(stated)), 2.0**49.1
     assert selected < 2.0**product.NOISE_LOG2
     assert noise.wrong(stated.ordinary, noise.LEVEL_ROOM, selected) < P_ERROR
-    assert noise.wrong(stated.ordinary, noise.LEVEL_ROOM, output * keys.SUMMED[132] ** 0.5) < P_ERROR
+    assert noise.wrong(stated.ordinary, noise.LEVEL_ROOM, output * SUMMED[132] ** 0.5) < P_ERROR
     assert noise.wrong(stated.wide, noise.BIT_ROOM, output * 8) < P_ERROR, "a `top` multiplies its bits by 8"
 
 
 @pytest.mark.parametrize("dealers", range(2, DEALERS_MAX + 1))
 def test_look_ups_keep_their_error_probability_under_joint_keys(dealers: int) -> None:
     from bench.parameters import joint
-    from veil.fhe.circuits.configuration import P_ERROR
 
     assert joint.wrong_on_sum(CANDIDATES_MAX, dealers) < P_ERROR
     assert joint.wrong_on_level(dealers, noisiest=False) < P_ERROR

@@ -7,10 +7,9 @@ import sys
 
 import pytest
 
-from veil.fhe import values
-from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.circuits import keyset
 from veil.fhe.evaluation.probe import reachable_classes
-from veil.fhe.material import Parameters
+from veil.fhe.evaluation.probe_child import SECURITY_BITS
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -49,9 +48,7 @@ async def test_one_machine_has_one_class() -> None:
 
 
 def test_a_report_for_flooded_compares_with_those_of_released_versions() -> None:
-    from veil.fhe.evaluation.probe_child import compiled
-
-    assert hashlib.sha256(compiled("flooded").client.specs.serialize()).hexdigest() == RELEASED_FLOODED
+    assert hashlib.sha256(keyset.specification("flooded", SECURITY_BITS)).hexdigest() == RELEASED_FLOODED
 
 
 def test_the_probe_tells_apart_what_a_real_epoch_tells_apart(world) -> None:
@@ -71,42 +68,3 @@ def test_the_probe_tells_apart_what_a_real_epoch_tells_apart(world) -> None:
     pairs = {(probed, known) for _, probed, known in found}
     print(f"{len(pairs)} classes of {len(PLANS)} plans")
     assert len(pairs) == len({probed for probed, _ in pairs}) == len({known for _, known in pairs}) > 1
-
-
-def test_the_probe_has_the_parameters_of_the_circuits(world) -> None:
-    """Same polynomials and decompositions, hence the same arithmetic."""
-    import msgspec
-
-    from veil.fhe.circuits.build import build
-    from veil.fhe.evaluation.probe_child import compiled
-
-    def parameters(client: bytes) -> set[tuple[object, ...]]:
-        keys = msgspec.json.decode(client)["keyset"]["lweBootstrapKeys"]
-        names = ("levelCount", "baseLog", "glweDimension", "polynomialSize")
-        return {tuple(key["params"][name] for name in names) for key in keys}
-
-    probed = parameters(compiled("plain").client.specs.serialize())
-    assert probed == parameters(world.ceremony.material.circuits[0].client)
-    probed = parameters(compiled("flooded").client.specs.serialize())
-    for security in (128, 132):
-        assert probed == parameters(build(CircuitSpec("default", "choose", 4), "flooded", security).client.specs.serialize())
-
-
-@pytest.mark.parametrize("parameters", ["plain", "flooded"])
-def test_keys_are_written_as_concrete_writes_them(parameters: Parameters) -> None:
-    from veil.fhe.concrete_import import fhe
-    from veil.fhe.evaluation.probe_child import compiled
-
-    circuit = compiled(parameters)
-    circuit.client.keygen(True)
-    generated = circuit.keys.evaluation.serialize()
-    parts = iter(values.payloads(generated))
-    sizes = []
-
-    def next_part(_: str, size_bytes: int) -> bytes:
-        sizes.append(size_bytes)
-        return next(parts)
-
-    written = values.evaluation_keys(circuit.client.specs.serialize(), next_part)
-    assert sizes == [len(part) for part in values.payloads(generated)]
-    assert fhe.EvaluationKeys.deserialize(written).serialize() == generated

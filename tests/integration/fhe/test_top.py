@@ -57,8 +57,3 @@ async def test_it_is_its_reference(sealed_world, sealed_evaluator, spec: Circuit
         assert bits == clear.result_of(spec, scores, []), levels
         noise += noise_of(world.ceremony.shares, done.result, world.key.name, bits)
     assert np.abs(noise).max() < 8 * 2 ** flooding.output_noise_log2(world.ceremony.material.parameters, world.ceremony.dealers)
-
-
-async def test_all_numbers_of_marks_share_one_compiled_circuit(sealed_world) -> None:
-    circuits = {one.name: (one.server, one.client) for one in sealed_world.ceremony.material.circuits}
-    assert circuits["default-top-2-of-4"] == circuits["default-top-3-of-4"] != circuits["default-top-4-of-4"]

@@ -13,8 +13,8 @@ from bench.packing.policies import Encoded, Exact
 from bench.packing.sim import simulate
 from veil.fhe.circuits import clear, layout
 from veil.fhe.circuits.choose_clear import choose
+from veil.fhe.circuits.spec import Profile
 from veil.fhe.encoding import INFEASIBLE_LEVEL, Name, default_encoding
-from veil.fhe.material import Profile
 from veil.types import Figures
 
 SEED = 7

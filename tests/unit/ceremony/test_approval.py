@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import others, published
 from veil.ceremony.approval import Draft, approve, check_approval
-from veil.ceremony.epoch_files import blobs_of, load_epoch, save_epoch
+from veil.ceremony.epoch_files import load_epoch, save_epoch
+from veil.ceremony.publication import blobs_of
 from veil.errors import SignatureInvalid, Untrusted, WireInvalid
 from veil.identity import Identity, peer_id_text
 from veil.types import ClusterId

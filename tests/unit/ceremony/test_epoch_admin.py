@@ -9,7 +9,8 @@ from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.unit.node.epochs.published import others, published
 from veil.ceremony.dealing import next_number
 from veil.ceremony.epoch_admin import activate, retire, states
-from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, hand_over, load_epoch, save_epoch
+from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, hand_over, load_epoch, save_epoch
+from veil.ceremony.publication import blobs_of
 from veil.chain.events.history import read_registry
 from veil.errors import ConfigInvalid, NotFound
 from veil.identity import Identity

@@ -1,4 +1,4 @@
-"""A development cluster's circuits take all its nodes, and no more are compiled than that needs."""
+"""A development cluster's circuits take all its nodes, and it names no more than that needs."""
 
 import pytest
 

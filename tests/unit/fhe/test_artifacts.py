@@ -8,7 +8,7 @@ from veil.errors import CiphertextInvalid, ConfigInvalid
 from veil.fhe import frames
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.keys.ceremony_plan import make_plan
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 from veil.types import Digest, Epoch
 
 FOUR = CircuitSpec("default", "choose", 4)
@@ -27,9 +27,7 @@ MATERIAL = EpochMaterial(
     threshold=2,
     public_key=b"public",
     evaluation_keys=b"evaluation",
-    circuits=(
-        CircuitMaterial(name="default-choose-4", profile="default", shape="choose", candidates=4, server=b"zip", client=b"{}"),
-    ),
+    circuits=(FOUR, CircuitSpec("default", "top", 4, 2)),
     encoding=b"{}",
     known_input=frames.pack([b"demand", b"telemetry"]),
     classes=(Digest(bytes(32)),),

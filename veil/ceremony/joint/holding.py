@@ -7,7 +7,7 @@ from pathlib import Path
 from veil import __version__
 from veil.ceremony.committee import Committee, agree
 from veil.ceremony.dealing import Dealt
-from veil.ceremony.epoch_files import blobs_of, load_epoch
+from veil.ceremony.epoch_files import load_epoch
 from veil.ceremony.joint.conduct import DealerTask, conduct, give_up, own_files, prepare
 from veil.ceremony.joint.files import unfinished_epoch
 from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
@@ -15,13 +15,13 @@ from veil.ceremony.joint.mathematics import JointMathematics
 from veil.ceremony.joint.outcome import check_out
 from veil.ceremony.joint.ports import DealerSite
 from veil.ceremony.keyplan import KeyPlan
+from veil.ceremony.publication import blobs_of
 from veil.errors import ConfigInvalid, LimitExceeded
 from veil.fhe.evaluation.probe import Reachable
-from veil.fhe.joint.circuits import compile_circuits
 from veil.fhe.joint.epoch import decryptions_of
 from veil.fhe.keys.ceremony_plan import make_plan
 from veil.types import Epoch, PeerId, SystemRandom
-from veil.wire.codec import canonical, digest, sha256
+from veil.wire.codec import digest, sha256
 from veil.wire.peers.joint_ceremony import CeremonyTerms
 
 __all__ = ["JointRequest", "give_up", "hold_jointly", "unfinished_epoch"]
@@ -55,8 +55,7 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
     with own_files(site) as files:
         await prepare(site, files, request.dealers)
         check_out(files, out)
-        with site.progress.step(f"epoch {request.epoch}: {len(asked.circuits)} circuits compiled"):
-            circuits = await compile_circuits(asked)
+        mathematics = JointMathematics.of(asked, plan.encoding, sealing_keys, dealers)
         terms = CeremonyTerms(
             version=__version__,
             epoch=request.epoch,
@@ -69,9 +68,8 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
             committee=committee.peers,
             sealing_keys=sealing_keys,
             determinism_class=agreement.known,
-            circuits=tuple((one.name, sha256(canonical([one.server, one.client]))) for one in circuits),
+            circuits=tuple((one.name, sha256(mathematics.terms.layout.client)) for one in asked.circuits),
         )
-        mathematics = JointMathematics.of(asked, plan.encoding, circuits, sealing_keys, dealers)
         task = DealerTask(terms=terms, committee=committee, names=request.dealers, mathematics=mathematics, out=out)
         epoch = await conduct(site, files, task, SystemRandom())
         _, store = load_epoch(out)

@@ -5,16 +5,17 @@ The protocol knows a run only as a function of the dealers' seeds. Long computat
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Protocol
 
+from veil.fhe.circuits import keyset
 from veil.fhe.encoding import Encoding
 from veil.fhe.joint import epoch
 from veil.fhe.joint.layout import KeyLayout
 from veil.fhe.joint.parts import add_up
 from veil.fhe.joint.run import DealerRun, RunTerms, check_message
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
@@ -78,20 +79,17 @@ class JointMathematics:
 
     plan: CeremonyPlan
     encoding: Encoding
-    circuits: tuple[CircuitMaterial, ...] = field(repr=False)
     terms: RunTerms
     """Every run has these terms, with its own context."""
 
     @classmethod
-    def of(
-        cls, plan: CeremonyPlan, encoding: Encoding, circuits: tuple[CircuitMaterial, ...], keys: tuple[bytes, ...], dealers: int
-    ) -> "JointMathematics":
+    def of(cls, plan: CeremonyPlan, encoding: Encoding, keys: tuple[bytes, ...], dealers: int) -> "JointMathematics":
         """``keys`` are the members' sealing keys."""
-        layout = KeyLayout.of(circuits[0].client)
+        layout = KeyLayout.of(keyset.specification(plan.parameters, keyset.security_of(plan.circuits)))
         terms = RunTerms(
             layout=layout, epoch=plan.epoch, dealers=dealers, sealing_keys=keys, threshold=plan.threshold, context=b""
         )
-        return cls(plan=plan, encoding=encoding, circuits=circuits, terms=terms)
+        return cls(plan=plan, encoding=encoding, terms=terms)
 
     @property
     def turns(self) -> int:
@@ -113,7 +111,7 @@ class JointMathematics:
     async def keys(self, context: bytes, parts: list[bytes]) -> KeysOnTrial:
         def added() -> tuple[EpochMaterial, Sequence[Sequence[bytes]]]:
             keys = add_up(replace(self.terms, context=context), (parts.pop(0) for _ in range(len(parts))))
-            return epoch.material_of_keys(self.plan, self.encoding, self.circuits, keys, self.terms.dealers), keys.boxes
+            return epoch.material_of_keys(self.plan, self.encoding, keys, self.terms.dealers), keys.boxes
 
         material, boxes = await asyncio.to_thread(added)
         known, result = await epoch.known_answer(material)

@@ -9,8 +9,9 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
-from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, check_empty, load_epoch, save_epoch
+from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, check_empty, load_epoch, save_epoch
 from veil.ceremony.joint.files import CeremonyFiles
+from veil.ceremony.publication import blobs_of
 from veil.durable import make_folder, replace_file, sync_folder
 from veil.mesh.blobs import BlobStore
 from veil.types import Digest

@@ -47,4 +47,4 @@ def _differences(theirs: CeremonyTerms, ours: CeremonyTerms, names: DealerNames)
     if named_there != named_here:
         yield f"a plan with the circuits {', '.join(named_there)}, not {', '.join(named_here)}"
     elif theirs.circuits != ours.circuits:
-        yield "circuits that compile to other bytes, as with another plan or another release of the evaluator"
+        yield "circuits for keys of other sizes, as with another parameter set or another build of Veil"

@@ -81,8 +81,8 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     from veil.ceremony.keyplan import DEFAULT_PARAMETERS
     from veil.ceremony.sealing_keys import SealingKeys
     from veil.dev.steps import Steps
+    from veil.fhe.circuits.spec import Parameters
     from veil.fhe.evaluation.probe import reachable_classes
-    from veil.fhe.material import Parameters
     from veil.identity import Identity
 
     wanted: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
@@ -90,7 +90,7 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     identity = Identity.load(directory / "peer.key")
     async with registry_read(directory, None) as (chain, projection):
         cluster, epoch, keys = chain.cluster, next_number(projection, number), SealingKeys(directory)
-    with steps.step("probe compiled and evaluated"):
+    with steps.step("probe evaluated"):
         found = await reachable_classes(wanted)
     report = sign_report(identity, cluster, found, (epoch, keys.make(epoch)) if with_key else None)
     if with_key:

@@ -1,5 +1,5 @@
 """This package has the placement circuits, one file for each design, each with its clear reference beside it.
 
-The references need nothing but integers; only the files that build circuits import Concrete, and only ceremony and tests
-import those.
+A circuit is a function of this release on encrypted numbers (:mod:`veil.fhe.circuits.torus`), and an epoch only names it. Nothing
+here imports Concrete.
 """

@@ -15,51 +15,54 @@ Everything here is computed from honest scores and finer levels, which any ciphe
 for any telemetry all outputs are bits, and those of some honest table.
 """
 
-from typing import Any
-
 import numpy as np
 
 from veil.fhe.circuits import tables
 from veil.fhe.circuits.pairs_clear import RANKED_FINER
+from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
 
 APART = 4
 """Two finer levels always differ by less than this."""
 
-_is_positive = tables.table(lambda value: value > 0)
-_sign = tables.table(lambda value: APART * np.sign(value))
 
-_odd_finer = tables.table(lambda value: 2 * np.array(RANKED_FINER)[np.minimum(value, len(RANKED_FINER) - 1)] - 3)
-"""Maps a finer level to -3, -1, 1 or 3: these are closed under negation, and leave room for a bit between them."""
-
-_unless_misfit = tables.table(lambda value: np.where(value % 2 == 1, (value + 3) // 2, 0))
-"""Maps an odd value back to its finer level 0..3, and a value to which 1 was added to 0."""
-
-
-def pairs(scores: Any, finer: Any | None = None) -> Any:
-    """Returns the bits, as one output: whether the later candidate of each pair goes first, then which do not fit.
+def pairs(scores: Numbers, finer: Numbers | None = None) -> Numbers:
+    """Returns the bits: whether the later candidate of each pair goes first, then which do not fit.
 
     A candidate that does not fit has the largest score, so the same look-up says it.
     """
     misfits = scores - (tables.INFEASIBLE - 1)
-    return _is_positive(np.concatenate((_compared(scores, finer), misfits)))
+    return _is_positive(joined((_compared(scores, finer), misfits)), OUTPUT_STEP)
 
 
-def later_first(scores: Any, finer: Any | None) -> Any:
+def later_first(scores: Numbers, finer: Numbers | None) -> Numbers:
     """Returns the bits of all pairs alone, in the order of :func:`veil.fhe.circuits.pairs_clear.places`."""
-    return _is_positive(_compared(scores, finer))
+    return _is_positive(_compared(scores, finer), STEP)
 
 
-def _compared(scores: Any, finer: Any | None) -> Any:
+def _is_positive(values: Numbers, step: int) -> Numbers:
+    return values.look_up(lambda value: value > 0, signed=True, step=step)
+
+
+def _compared(scores: Numbers, finer: Numbers | None) -> Numbers:
     """Returns a value for each pair that is positive where the later candidate goes first."""
     return _differences(scores) if finer is None else _finer_differences(scores, finer)
 
 
-def _differences(values: Any) -> Any:
+def _differences(values: Numbers) -> Numbers:
     """Returns for each pair the earlier value less the later one."""
-    count = values.shape[0]
-    return np.concatenate(tuple(values[: count - step] - values[step:] for step in range(1, count)))
+    return joined([values[:-step] - values[step:] for step in range(1, len(values))])
 
 
-def _finer_differences(scores: Any, finer: Any) -> Any:
-    misfits = tables.is_zero(scores - tables.INFEASIBLE)
-    return _sign(_differences(scores)) + _differences(_unless_misfit(_odd_finer(finer) + misfits))
+def _finer_differences(scores: Numbers, finer: Numbers) -> Numbers:
+    signs = _differences(scores).look_up(lambda value: APART * np.sign(value), signed=True)
+    return signs + _differences(_unless_misfit(_odd_finer(finer) + tables.misfits(scores, step=STEP)))
+
+
+def _odd_finer(finer: Numbers) -> Numbers:
+    """Maps a finer level to -3, -1, 1 or 3: these are closed under negation, and leave room for a bit between them."""
+    return finer.look_up(lambda value: 2 * np.array(RANKED_FINER)[np.minimum(value, len(RANKED_FINER) - 1)] - 3)
+
+
+def _unless_misfit(values: Numbers) -> Numbers:
+    """Maps an odd value back to its finer level 0..3, and a value to which 1 was added to 0."""
+    return values.look_up(lambda value: np.where(value % 2 == 1, (value + 3) // 2, 0), signed=True)

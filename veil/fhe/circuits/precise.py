@@ -11,49 +11,38 @@ counts are at least 0 and only their sum matters: a mark is the first where ``ma
 With eight groups of eight that is at most 15, the sum of 15 look-ups.
 """
 
-from typing import Any
-
 import numpy as np
 
 from veil.fhe.circuits import tables
 from veil.fhe.circuits.spec import group_size
+from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
 from veil.fhe.levels import FINER_LEVELS
 
 OTHERS = 8
 """The circuit adds this to the finer level of candidates without the least score."""
 
-_is_other = tables.table(lambda value: value != 0)
-_weight = tables.table(lambda value: np.where(value == 0, 0, OTHERS))
-_finer = tables.table(
-    lambda value: np.where(value < OTHERS, np.minimum(value, FINER_LEVELS - 1), FINER_LEVELS) - FINER_LEVELS // 2
-)
 
-
-def choose_one(scores: Any, finer: Any) -> Any:
-    """Returns the bits, as two outputs: exactly one mark, shape (n,), and "none fits", shape (1,)."""
+def choose_one(scores: Numbers, finer: Numbers) -> Numbers:
+    """Returns the bits: n of which exactly one is a mark, and "none fits"."""
     best = tables.least(scores)
-    return _first(least_finer(scores - best, finer)), tables.is_zero(best - tables.INFEASIBLE)
+    return joined((_first(least_finer(scores - best, finer, step=STEP)), tables.misfits(best)))
 
 
-def least_finer(above: Any, finer: Any) -> Any:
-    """Marks, in shape (n,), the candidates of least finer level among those with the least score. It takes 3 n + (n - 1)
-    look-ups."""
-    levels = _finer(_weight(above) + finer)
-    return tables.is_zero(levels - tables.least(levels))
+def least_finer(above: Numbers, finer: Numbers, *, step: int = OUTPUT_STEP) -> Numbers:
+    """Marks the candidates of least finer level among those with the least score. It takes 3 n + (n - 1) look-ups."""
+    weighted = above.look_up(lambda value: np.where(value == 0, 0, OTHERS)) + finer
+    levels = weighted.look_up(
+        lambda value: np.where(value < OTHERS, np.minimum(value, FINER_LEVELS - 1), FINER_LEVELS) - FINER_LEVELS // 2
+    )
+    return tables.is_zero(levels - tables.least(levels), step=step)
 
 
-def _first(marks: Any) -> Any:
-    count = marks.shape[0]
-    size = group_size(count)
-    groups = count // size
-    grouped = marks.reshape((groups, size))
-    before = grouped @ _earlier(size) + (1 - grouped)
-    if groups > 1:
-        marked = _is_other(np.sum(grouped, axis=1))
-        before = before + (marked @ _earlier(groups)).reshape((groups, 1))
-    return tables.is_zero(before).reshape((count,))
-
-
-def _earlier(count: int) -> Any:
-    """Returns the matrix that makes of each place the sum of those before it."""
-    return np.triu(np.ones((count, count), np.int64), 1)
+def _first(marks: Numbers) -> Numbers:
+    places = np.arange(len(marks))
+    group = places // group_size(len(marks))
+    before = marks @ ((places[:, None] < places) & (group[:, None] == group)) - marks + 1
+    if group[-1]:
+        groups = np.arange(group[-1] + 1)
+        marked = (marks @ (group[:, None] == groups)).look_up(lambda count: count != 0)
+        before += marked @ (groups[:, None] < group)
+    return tables.is_zero(before)

@@ -11,43 +11,42 @@ least (0) become 7, more than any. With the others that fit that makes three cla
 Epochs of earlier versions have ranks of few candidates too, where today's have pairs.
 """
 
-from typing import Any
-
 import numpy as np
 
 from veil.fhe.circuits import tables
 from veil.fhe.circuits.pairs import later_first
 from veil.fhe.circuits.precise import least_finer
 from veil.fhe.circuits.spec import PAIRS_MAX, RANK_MINIMA, rank_bits
+from veil.fhe.circuits.torus import OUTPUT_STEP, Numbers, joined
 
 FAR = 7
 """No score is this far above the least one."""
 
-_without_least = tables.table(lambda value: np.where(value == 0, FAR, value))
-_digits = [tables.table(lambda value, digit=digit: value >> digit & 1) for digit in range(rank_bits(PAIRS_MAX))]
+
+def rank(scores: Numbers, finer: Numbers | None = None) -> Numbers:
+    """Returns the bits, n at a time: digits of ranks from the lowest, or classes; then which do not fit."""
+    parts = _by_pairs(scores, finer) if len(scores) <= PAIRS_MAX else _by_classes(scores, finer)
+    return joined((*parts, tables.misfits(scores)))
 
 
-def rank(scores: Any, finer: Any | None = None) -> Any:
-    """Returns the bits, as a tuple of outputs of shape (n,): digits of ranks from the lowest, or classes; then which do not
-    fit."""
-    parts = _by_pairs(scores, finer) if scores.shape[0] <= PAIRS_MAX else _by_classes(scores, finer)
-    return (*parts, tables.is_zero(scores - tables.INFEASIBLE))
-
-
-def _by_pairs(scores: Any, finer: Any | None) -> list[Any]:
-    count = scores.shape[0]
+def _by_pairs(scores: Numbers, finer: Numbers | None) -> list[Numbers]:
+    count = len(scores)
     outcomes = later_first(scores, finer)
     earlier = np.concatenate([np.arange(count - step) for step in range(1, count)])
     later = np.concatenate([np.arange(step, count) for step in range(1, count)])
     places = np.arange(count)
     # A candidate has those before it that it does not beat, which are its position less those that it beats, and
-    # those after it that beat it. In this order no intermediate needs a fifth bit.
-    after = outcomes @ (earlier[:, None] == places).astype(np.int64) + places
-    ranks = after - outcomes @ (later[:, None] == places).astype(np.int64)
-    return [digit(ranks) for digit in _digits[: rank_bits(count)]]
+    # those after it that beat it.
+    after = outcomes @ (earlier[:, None] == places) + places
+    ranks = after - outcomes @ (later[:, None] == places)
+    return [_digit(ranks, digit) for digit in range(rank_bits(count))]
 
 
-def _by_classes(scores: Any, finer: Any | None) -> list[Any]:
+def _digit(ranks: Numbers, digit: int) -> Numbers:
+    return ranks.look_up(lambda value: value >> digit & 1, step=OUTPUT_STEP)
+
+
+def _by_classes(scores: Numbers, finer: Numbers | None) -> list[Numbers]:
     if finer is not None:
         above = scores - tables.least(scores)
         return [least_finer(above, finer), tables.is_zero(above)]
@@ -56,5 +55,5 @@ def _by_classes(scores: Any, finer: Any | None) -> list[Any]:
         above = left - tables.least(left)
         classes.append(tables.is_zero(above))
         if place < RANK_MINIMA - 1:
-            left = _without_least(above)
+            left = above.look_up(lambda value: np.where(value == 0, FAR, value))
     return classes

@@ -10,12 +10,16 @@ All circuits of an epoch have the same parameters and share one key set.
 """
 
 from collections.abc import Sequence
+from typing import Literal
 
 import msgspec
 
 from veil.errors import ConfigInvalid
 from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
-from veil.fhe.material import Parameters, Profile, Shape
+
+Parameters = Literal["plain", "flooded"]
+Profile = Literal["default", "precise"]
+Shape = Literal["choose", "rank", "pairs", "top"]
 
 CANDIDATES_MAX = 64
 
@@ -39,13 +43,10 @@ CLASSES_MIN = 27
 """A rank by classes has at least this many candidates: a shorter result could be taken for one of pairs, by its length."""
 
 EXACT_MAX = 8
-"""Up to so many candidates an epoch has a circuit for each number of them, because an empty place costs as much as a taken one.
-
-A circuit is 12 kB of an epoch and a sixth of a second of its ceremony.
-"""
+"""Up to so many candidates an epoch has a circuit for each number of them: an empty place costs as much as a taken one."""
 
 CIRCUITS_MAX = 120
-"""An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`). Each is two parts of a frame, which has 256."""
+"""An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`)."""
 
 UNSEALED_CIRCUITS_MAX = 32
 """Nodes before 0.5.0 read an epoch with at most this many circuits."""

@@ -6,12 +6,10 @@ look-up gives one of these or (past the padding bit) the negative of one. The va
 one of them, and everything after sees an honest score.
 """
 
-from typing import Any
-
 import numpy as np
 
-from veil.fhe.concrete_import import fhe
-from veil.fhe.encoding import INFEASIBLE_LEVEL, MESSAGE_BITS
+from veil.fhe.circuits.torus import OUTPUT_STEP, Numbers, joined
+from veil.fhe.encoding import INFEASIBLE_LEVEL
 
 SCORES = (-3, -2, -1, 1, 2, 3)
 """Each level has one of these scores; the last is that of an infeasible candidate. They are closed under negation."""
@@ -19,26 +17,25 @@ SCORES = (-3, -2, -1, 1, 2, 3)
 INFEASIBLE = SCORES[INFEASIBLE_LEVEL]
 
 
-def table(function: Any) -> Any:
-    """Returns one look-up of 4 bits from ``function``, which takes and gives numpy arrays."""
-    look_up = fhe.univariate(lambda value: np.asarray(function(value)).astype(np.int64))
-    return lambda value: look_up(fhe.hint(value, bit_width=MESSAGE_BITS))
+def scores(level: Numbers) -> Numbers:
+    """Gives each candidate one of SCORES, from the sum of its slots (INFEASIBLE_LEVEL or more: infeasible)."""
+    return level.look_up(lambda value: np.array(SCORES)[np.minimum(value, INFEASIBLE_LEVEL)])
 
 
-_min_zero = table(lambda value: np.minimum(value, 0))
-is_zero = table(lambda value: value == 0)
-
-scores = table(lambda level: np.array(SCORES)[np.clip(level, 0, INFEASIBLE_LEVEL)])
-"""Gives each candidate one of SCORES, from the sum of its slots (INFEASIBLE_LEVEL or more: infeasible)."""
+def is_zero(values: Numbers, *, signed: bool = False, step: int = OUTPUT_STEP) -> Numbers:
+    """Returns a bit for each place: an output, unless ``step`` is another."""
+    return values.look_up(lambda value: value == 0, signed=signed, step=step)
 
 
-def least(values: Any) -> Any:
+def misfits(scores: Numbers, *, step: int = OUTPUT_STEP) -> Numbers:
+    """Returns for each score whether it is that of an infeasible candidate."""
+    return is_zero(scores - INFEASIBLE, signed=True, step=step)
+
+
+def least(values: Numbers) -> Numbers:
     """Returns the least of a vector, as a vector of one: of two it is ``b + min(a - b, 0)``, and no index travels up the tree."""
-    count = values.shape[0]
-    while count > 1:
-        half = count // 2
-        left, right = values[0:half], values[half : 2 * half]
-        smaller = right + _min_zero(left - right)
-        values = smaller if count % 2 == 0 else np.concatenate((smaller, values[2 * half : count]))
-        count = half + count % 2
+    while half := len(values) // 2:
+        left, right = values[:half], values[half : 2 * half]
+        smaller = right + (left - right).look_up(lambda value: np.minimum(value, 0), signed=True)
+        values = joined((smaller, values[2 * half :]))
     return values

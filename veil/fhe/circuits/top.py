@@ -21,7 +21,7 @@ from veil.fhe.circuits.torus import Numbers
 _BEST, _GOOD, _FAIR, _FITS = LAST_LEVELS
 
 
-def top(level: Numbers, wanted: Numbers) -> list[Numbers]:
+def top(level: Numbers, wanted: int) -> list[Numbers]:
     """Returns the marks, and "none fits". ``wanted`` is k, from 2 to MARKS_MAX."""
     first = _enough(level.at_most(_GOOD), wanted, weight=_FAIR - _BEST)
     shift = first + _enough((level + first).at_most(_FAIR), wanted, weight=_FITS - _FAIR)
@@ -35,9 +35,9 @@ def all_that_fit(level: Numbers) -> list[Numbers]:
     return [marks, _count(marks, cap=1).at_most(0)]
 
 
-def _enough(bits: Numbers, wanted: Numbers, *, weight: int) -> Numbers:
+def _enough(bits: Numbers, wanted: int, *, weight: int) -> Numbers:
     """Returns ``weight`` if at least ``wanted`` of the bits are 1, else 0."""
-    return (wanted - _count(bits, cap=MARKS_MAX)).at_most(0, weight=weight)
+    return (-_count(bits, cap=MARKS_MAX) + wanted).at_most(0, weight=weight)
 
 
 def _count(bits: Numbers, *, cap: int, beside: Numbers | None = None) -> Numbers:

@@ -6,8 +6,7 @@ A result's length tells the places of its circuit, which may be more than there 
 from collections.abc import Sequence
 
 from veil.fhe.circuits import pairs_clear
-from veil.fhe.circuits.spec import CANDIDATES_MAX, CLASSES_MIN, OPENED_PAIRS_MAX, PAIRS_MAX, CircuitSpec, rank_bits
-from veil.fhe.material import Shape
+from veil.fhe.circuits.spec import CANDIDATES_MAX, CLASSES_MIN, OPENED_PAIRS_MAX, PAIRS_MAX, CircuitSpec, Shape, rank_bits
 
 _SIZES: dict[Shape, tuple[int, ...]] = {
     "pairs": tuple(range(2, OPENED_PAIRS_MAX + 1)),

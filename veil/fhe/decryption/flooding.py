@@ -9,9 +9,9 @@ is seen differs from what could be simulated without e by at most sqrt(I * sum o
 
 import math
 
+from veil.fhe.circuits.spec import Parameters
 from veil.fhe.decryption.quorum import QUORUM_EXTRA_MAX
 from veil.fhe.decryption.threshold import HALF_WINDOW
-from veil.fhe.material import Parameters
 
 UNIFORMS = 4
 """A flood is the sum of this many uniform terms. Three are the fewest with a finite Fisher information; more make a hard bound

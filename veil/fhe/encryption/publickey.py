@@ -1,4 +1,4 @@
-"""Adds public-key encryption to circuits whose compiler has none.
+"""Adds public-key encryption to Concrete, which has none.
 
 The circuits' input key is a binary vector of 2048 bits: read as a ring element s, one RLWE sample (a from a seed,
 b = a*s + e) is a public key. (a*r + e1, b*r + e2 + m) with fresh r, e1, e2 encrypts 2048 coefficients m at once
@@ -114,7 +114,7 @@ def generate(secret: npt.NDArray[np.int64], deviation: float, epoch: int) -> Pub
     """Makes a public key for the secret bits, and their square, in the ceremony."""
     if secret.shape != (vectors.DIMENSION,) or not np.isin(secret, (0, 1)).all():
         raise CiphertextInvalid(
-            "the circuits' input key is not a ring key", hint="the compiler chose other parameters: see the circuits' tests"
+            "the circuits' input key is not a ring key", hint="see the stated keys in veil.fhe.circuits.keyset"
         )
     key = PublicKey(epoch, deviation, os.urandom(32), np.zeros(vectors.DIMENSION, dtype=np.uint64))
     b = ring.negacyclic_product(key.a, secret) + ring.gaussian(vectors.DIMENSION, deviation)

@@ -1,118 +1,102 @@
-"""Runs a compiled circuit with Concrete's runtime library alone, under keys that stay expanded between calls.
+"""Calls the few functions of Concrete's runtime library that a look-up needs: its C interface ``concrete-cpu``.
 
-Concrete's Python classes load its compiler too, and transform every bootstrapping key anew for each call. So this module calls
-the circuit's entry point itself, as ``ServerCircuit::invoke`` does. That is no public interface: ``concrete-python`` is pinned
-to one version, and an evaluator is used only once its answer to the epoch's known input is one that the dealer's evaluators
-gave.
+Concrete's Python classes load its compiler too, and transform every bootstrapping key again for each call. The library checks no
+sizes, so all of them come from :mod:`veil.fhe.circuits.keyset`. ``concrete-python`` is pinned to one version, and an evaluator is
+used only once its answer to the epoch's known input is one that the dealer's evaluators gave.
 """
 
 import ctypes
 import functools
-import io
-import json
-import tempfile
-import zipfile
-from collections.abc import Sequence
+from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 
 import numpy as np
 
-from veil.errors import CiphertextInvalid, FheUnavailable
-from veil.fhe.evaluation import relocations
-from veil.fhe.evaluation.fourier_plan import LIBRARY
-from veil.fhe.values import Rows
+from veil.errors import FheUnavailable
+from veil.fhe.circuits import keyset
+from veil.fhe.circuits.keyset import LookUpSizes
+from veil.fhe.circuits.torus import Rows
+from veil.fhe.encryption.vectors import DIMENSION
+from veil.fhe.evaluation import fourier_plan
 
-_NOT_ALLOCATED = (0, 0xDEADBEEF)
-"""An output that is one of the arguments, or a constant of the circuit, has one of these in place of an address to free."""
+LIBRARY = "libConcretelangRuntime"
 
-_Getter = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t)
-_NOTHING = ctypes.CFUNCTYPE(None)(lambda: None)
+ALIGNMENT_BYTES = 128
+"""A key in the Fourier domain begins at a multiple of this."""
+
+
+@dataclass(frozen=True, slots=True)
+class Transforms:
+    """Holds the memory of Concrete's Fourier transform for each size of polynomials."""
+
+    by_size: dict[int, Rows]
+    pinned: bool
+    """True if every process of this machine has the same plans."""
 
 
 @functools.cache
 def library() -> ctypes.CDLL:
     """Returns Concrete's runtime library, loaded. Raises FheUnavailable."""
-    return ctypes.CDLL(str(library_path()))
-
-
-def library_path() -> Path:
-    """Returns the file of Concrete's runtime library. Raises FheUnavailable."""
     package = find_spec("concrete")
     for folder in (package and package.submodule_search_locations) or ():
         for path in Path(folder).with_name("concrete_python.libs").glob(f"{LIBRARY}*.so"):
-            return path
+            return ctypes.CDLL(str(path))
     raise FheUnavailable("Concrete's runtime library is missing", hint="install it with `veil evaluator install`")
 
 
-class KeyContext:
-    """Stands for Concrete's ``RuntimeContext``, whose virtual functions tell a look-up where the key of a number is."""
-
-    def __init__(self, *, keyswitch: Sequence[Rows], bootstrap: Sequence[Rows], transforms: Sequence[int]) -> None:
-        """``bootstrap`` has the keys in the Fourier domain, and ``transforms`` the address of each one's transform."""
-        unused = _Getter()
-        self._functions = (_Getter * 6)(
-            unused,  # two destructors
-            unused,
-            _Getter(lambda _, index: keyswitch[index].ctypes.data),
-            _Getter(lambda _, index: bootstrap[index].ctypes.data),
-            unused,  # packing keys
-            _Getter(lambda _, index: transforms[index]),
-        )
-        self.pointer = ctypes.pointer(ctypes.pointer(self._functions))
+@functools.cache
+def transforms() -> Transforms:
+    """Returns the process's transforms. The first call chooses their plans, and with that its determinism class."""
+    size_bytes, alignment = (ctypes.c_size_t.in_dll(library(), f"CONCRETE_FFT_{name}").value for name in ("SIZE", "ALIGN"))
+    by_size = {sizes.polynomial_size: aligned(size_bytes, alignment) for sizes in keyset.look_ups("flooded", 132)}
+    with fourier_plan.pinned(LIBRARY) as pinned:
+        for size, memory in by_size.items():
+            _call("construct_concrete_fft", memory, size)
+    return Transforms(by_size, pinned)
 
 
-class CompiledCircuit:
-    """Loads the one circuit of a server archive, as ``concrete.fhe`` saves it."""
-
-    def __init__(self, archive: bytes) -> None:
-        library()  # the archive names it without a place, or by its place on the dealer's machine
-        with zipfile.ZipFile(io.BytesIO(archive)) as files, tempfile.TemporaryDirectory(prefix="veil-circuit-") as directory:
-            (circuit,) = json.loads(files.read("program_info.concrete.params.json"))["circuits"]
-            code = ctypes.CDLL(files.extract("sharedlib.so", directory))  # mapped from here on, and needs its file no more
-            _start_no_tasks(f"/{Path(directory).name}/")
-        self._entry = code[f"_mlir_concrete_{circuit['name']}"]
-        self._entry.restype = None
-        self._inputs, self._outputs = (
-            [tuple(gate["rawInfo"]["shape"]["dimensions"]) for gate in circuit[side]] for side in ("inputs", "outputs")
-        )
-
-    def run(self, arguments: Sequence[Rows], keys: KeyContext) -> list[Rows]:
-        """Returns the rows of each output. Raises CiphertextInvalid for arguments of the wrong shape."""
-        if (shapes := [rows.shape for rows in arguments]) != self._inputs:
-            raise CiphertextInvalid(
-                f"ciphertext rows of shapes {shapes} for inputs of shapes {self._inputs}", hint="check the epoch's circuits"
-            )
-        copies = [np.array(rows, dtype=np.uint64, order="C") for rows in arguments]  # a circuit may write to them
-        given = [ctypes.c_uint64(word) for rows in copies for word in _descriptor(rows)]
-        lengths = [3 + 2 * len(shape) for shape in self._outputs]
-        returned = (ctypes.c_uint64 * sum(lengths))()
-        addresses = [ctypes.addressof(one) for one in (*given, keys.pointer, returned)]
-        self._entry((ctypes.c_void_p * len(addresses))(*addresses))
-        words = iter(returned)
-        descriptors = [[next(words) for _ in range(length)] for length in lengths]
-        outputs = [_rows_at(descriptor) for descriptor in descriptors]
-        for allocated in {descriptor[0] for descriptor in descriptors}.difference(_NOT_ALLOCATED):
-            library().free(ctypes.c_void_p(allocated))
-        return outputs
+def to_fourier(sizes: LookUpSizes, rows: Rows, into: Rows, *, bits: int) -> None:
+    """Transforms the part of a bootstrapping key that encrypts so many ``bits`` of its secret."""
+    transform = transforms().by_size[sizes.polynomial_size]
+    scratch = _scratch("bootstrap_key_convert_u64_to_fourier_scratch", transform)
+    ring = (sizes.polynomials, sizes.polynomial_size)
+    _call("bootstrap_key_convert_u64_to_fourier", rows, into, *sizes.bootstrap, *ring, bits, transform, scratch, scratch.nbytes)
 
 
-def _start_no_tasks(path: str) -> None:
-    """Keeps a circuit that makes no tasks from starting Concrete's runtime for them (HPX), with its threads."""
-    if not relocations.slots(path, b"_dfr_create_async_task"):
-        for slot in (*relocations.slots(path, b"_dfr_start"), *relocations.slots(path, b"_dfr_stop")):
-            relocations.write(slot, ctypes.cast(_NOTHING, ctypes.c_void_p).value or 0)
+def switched(sizes: LookUpSizes, key: Rows, row: Rows) -> Rows:
+    """Returns a ciphertext of DIMENSION under the smaller secret of a look-up."""
+    made = np.empty(sizes.dimension + 1, dtype=np.uint64)
+    _call("keyswitch_lwe_ciphertext_u64", made, row, key, *sizes.switch, DIMENSION, sizes.dimension)
+    return made
 
 
-def _descriptor(rows: Rows) -> list[int]:
-    """Returns MLIR's description of an array: what to free, its address, an offset, its sizes, and its strides in words."""
-    return [0, rows.ctypes.data, 0, *rows.shape, *(int(np.prod(rows.shape[axis + 1 :])) for axis in range(rows.ndim))]
+def bootstrapped(sizes: LookUpSizes, key: Rows, row: Rows, table: Rows) -> Rows:
+    """Returns an encryption of the coefficient of the polynomial ``table`` that a :func:`switched` row selects."""
+    transform, ring = transforms().by_size[sizes.polynomial_size], (sizes.polynomials, sizes.polynomial_size)
+    scratch = _scratch("bootstrap_lwe_ciphertext_u64_scratch", *ring, transform)
+    made, trivial = np.empty(DIMENSION + 1, dtype=np.uint64), np.concatenate((np.zeros(DIMENSION, dtype=np.uint64), table))
+    shape = (*sizes.bootstrap, *ring, sizes.dimension)
+    _call("bootstrap_lwe_ciphertext_u64", made, row, trivial, key, *shape, transform, scratch, scratch.nbytes)
+    return made
 
 
-def _rows_at(descriptor: Sequence[int]) -> Rows:
-    """Returns a copy of the array that a descriptor describes."""
-    _, address, offset, *axes = descriptor
-    sizes, strides = axes[: len(axes) // 2], axes[len(axes) // 2 :]
-    first = np.ctypeslib.as_array((ctypes.c_uint64 * 1).from_address(address + 8 * offset))
-    rows: Rows = np.lib.stride_tricks.as_strided(first, sizes, [8 * stride for stride in strides]).copy()
-    return rows
+def aligned(size_bytes: int, alignment: int = ALIGNMENT_BYTES) -> Rows:
+    """Returns words of at least that size, whose address is a multiple of ``alignment``."""
+    words = -(-size_bytes // 8)
+    memory = np.empty(words + alignment // 8, dtype=np.uint64)
+    start = -memory.ctypes.data % alignment // 8
+    return memory[start : start + words]
+
+
+def _scratch(function: str, *arguments: Rows | int) -> Rows:
+    """Returns as much working memory as ``function`` says."""
+    asked = np.zeros(2, dtype=np.uint64)
+    _call(function, asked[:1], asked[1:], *arguments)
+    return aligned(*asked.tolist())
+
+
+def _call(function: str, *arguments: Rows | int) -> None:
+    """Passes contiguous arrays by their addresses. Other threads run meanwhile."""
+    words = (ctypes.c_size_t(one if isinstance(one, int) else one.ctypes.data) for one in arguments)
+    getattr(library(), f"concrete_cpu_{function}")(*words)

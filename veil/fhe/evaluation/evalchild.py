@@ -16,24 +16,12 @@ import msgspec
 from veil.child import EXIT_MEMORY, environment
 from veil.errors import CiphertextInvalid, DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
-from veil.fhe.evaluation.evald import MEMORY_LIMIT_VARIABLE, EvaldAnswer, EvaldRequest
+from veil.fhe.evaluation.evald import EvaldAnswer, EvaldRequest, EvaldSettings
 from veil.fhe.material import EpochMaterial
 from veil.fhe.ports import Evaluation
 from veil.types import Digest
 
 log = logging.getLogger(__name__)
-
-QUIET_TASKS = {"HPX_MAX_IDLE_BACKOFF_TIME": "3600000", "HPX_MAX_IDLE_LOOP_COUNT": "100"}
-"""Concrete starts a runtime for tasks (HPX) that Veil's circuits do not use: in a probe, and in evaluators on other processors
-than x86_64. Its threads look for work 200,000 times before each pause of at most a second: 2 % of a core in an idle evaluator,
-and a tenth of an evaluation's CPU. With these they look 100 times, and pause for up to an hour (milliseconds)."""
-
-SLEEPING_THREADS = {"KMP_BLOCKTIME": "0"}
-"""A thread of OpenMP looks for work for this many milliseconds before it sleeps.
-
-Unless told, it is 200: each core but one is busy for that long after every evaluation, and while one thread works alone.
-A look-up takes 17 ms, beside which waking a thread is nothing.
-"""
 
 WRITE_BYTES = 1 << 20
 """The parent writes this much at once: what the pipe does not take is copied until it does."""
@@ -54,6 +42,8 @@ class EvalChild:
         self.known = Digest(b"")
         self.pinned = False
         """True if every evaluator of this machine has the same class."""
+        self.unconfined: list[str] = []
+        """Says what this machine leaves the child that it should not have."""
         self.rss_bytes = 0
 
     @classmethod
@@ -67,23 +57,29 @@ class EvalChild:
         keys_directory: Path | None = None,
     ) -> "EvalChild":
         """Starts a child with the epoch's material and waits for its known answer. Raises FheUnavailable, DeadlineExceeded."""
+        settings = EvaldSettings(
+            memory_limit_bytes=memory_limit_bytes, threads=threads or 0, keys_directory=os.fsencode(keys_directory or "")
+        )
         process = await asyncio.create_subprocess_exec(
             sys.executable,
             "-m",
             "veil.fhe.evaluation.evald",
+            msgspec.json.encode(settings),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
-            env=child_environment(threads) | {MEMORY_LIMIT_VARIABLE: str(memory_limit_bytes)},
+            env=child_environment(),
             start_new_session=True,  # where Linux shares processors by session, an evaluation takes none of the node's share
         )
         child = cls(process)
         try:
-            head, _ = await child._ask([os.fsencode(keys_directory or ""), material.to_parts()], deadline_s)
+            head, _ = await child._ask([material.to_parts()], deadline_s)
         except BaseException:
             await child.kill()
             raise
-        child.known, child.pinned = Digest(bytes.fromhex(head.known)), head.pinned
+        child.known, child.pinned, child.unconfined = Digest(bytes.fromhex(head.known)), head.pinned, head.unconfined
+        if head.unconfined:
+            log.warning("the evaluator is not fully confined on this machine: %s", "; ".join(head.unconfined))
         return child
 
     @property
@@ -171,7 +167,6 @@ class EvalChild:
             log.debug("evald %d: %s", self._process.pid, text)
 
 
-def child_environment(threads: int | None = None) -> dict[str, str]:
-    """Returns the environment of a child that evaluates. With ``threads`` None it has one thread for each core."""
-    given = environment("HOME", "TMPDIR") | {"PYTHONWARNINGS": "ignore"} | QUIET_TASKS | SLEEPING_THREADS
-    return given if threads is None else given | {"OMP_NUM_THREADS": str(threads)}
+def child_environment() -> dict[str, str]:
+    """Returns the environment of a child that evaluates. numpy starts no threads there, because they would not be confined."""
+    return environment("HOME", "TMPDIR") | {"PYTHONWARNINGS": "ignore", "OPENBLAS_NUM_THREADS": "1"}

@@ -1,10 +1,12 @@
 """``veil-evald`` is the child process that evaluates (``python -m veil.fhe.evaluation.evald``). Holds evaluation keys, no secret.
 
+Its argument is :class:`EvaldSettings`, in JSON. It reads nothing else before it is confined
+(:mod:`veil.fhe.evaluation.confinement`), and can import nothing afterwards.
+
 Frames on standard input, frames on standard output, one answer for each question, in order:
 
-* first ``[path, material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
+* first ``[material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
   processes whose results agree bit for bit know each other (:mod:`veil.fhe.evaluation.fourier_plan` says why they may not).
-  The path is empty, or that of a directory for the expanded keys (:mod:`veil.fhe.evaluation.key_file`).
 * then ``[{"circuit": name, "present": [bool, …]}, demand, vector, …]`` →
   ``[{"wall_s": s, "rss_bytes": n}, result]``, or ``[{"error": message, "hint": hint}]`` for inputs that are not well-formed.
 * or ``[{"keys": "rest"}]`` or ``[{"keys": "wake"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: gives the keys' memory back, or reads
@@ -17,6 +19,8 @@ import hashlib
 import os
 import sys
 import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Literal
 
@@ -25,14 +29,21 @@ import msgspec
 from veil import child, memory
 from veil.errors import CiphertextInvalid
 from veil.fhe import frames
-from veil.fhe.evaluation import fourier_plan
+from veil.fhe.evaluation.confinement import confine
 from veil.fhe.material import EpochMaterial
 
 if TYPE_CHECKING:
     from veil.fhe.evaluation.epoch_circuits import EpochCircuits
 
-MEMORY_LIMIT_VARIABLE = "VEIL_EVALD_MEMORY_BYTES"
-"""The parent sets this variable, in the child's environment only."""
+
+class EvaldSettings(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
+    """Holds what the node tells its child of the machine."""
+
+    memory_limit_bytes: int
+    threads: int = 0
+    """With 0 there is one for each core."""
+    keys_directory: bytes = b""
+    """The expanded keys are kept there (:mod:`veil.fhe.evaluation.key_file`), or in memory without one."""
 
 
 class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
@@ -54,33 +65,34 @@ class EvaldAnswer(msgspec.Struct, omit_defaults=True):
     hint: str = ""
     pinned: bool = False
     """True in the first answer if every evaluator of this machine is in the same class."""
+    unconfined: list[str] = []
+    """Says in the first answer what this machine leaves the evaluator that it should not have."""
 
 
 def main() -> int:
     """Serves until the input ends."""
     requests, responses = child.take_pipes()
     memory.keep_little()
-    child.harden()
-    limit_bytes = int(os.environ[MEMORY_LIMIT_VARIABLE])
-    child.watch_memory(limit_bytes)
-    setup = frames.read_frame(requests.read)
-    if setup is None:
-        return 0
-    from veil.fhe.evaluation.epoch_circuits import EpochCircuits  # the parent imports this module, and has no Concrete
-
-    material = EpochMaterial.from_bytes(setup[1])
-    evaluations = EpochCircuits(material, Path(os.fsdecode(setup[0])) if setup[0] else None)
-    first = material.circuits[0].name
-    demand, *telemetry = frames.unpack(material.known_input)
-    del setup, material  # before the first evaluation unpacks the keys: else they would be here several times
-    with fourier_plan.pinned() as pinned:
+    settings = msgspec.json.decode(sys.argv[1], type=EvaldSettings)
+    make_circuits, pinned = _prepare(settings)
+    with open("/proc/self/smaps") as smaps:
+        child.rss_bytes()  # opens its file
+        unconfined = confine()
+        child.watch_memory(settings.memory_limit_bytes)
+        setup = frames.read_frame(requests.read)
+        if setup is None:
+            return 0
+        material = EpochMaterial.from_bytes(setup[0])
+        evaluations, first = make_circuits(material), material.circuits[0].name
+        demand, *telemetry = frames.unpack(material.known_input)
+        del setup, material  # before the first evaluation unpacks the keys: else they would be here several times
         result, wall_s = evaluations.evaluate(first, demand, telemetry)
-    if child.rss_bytes() > limit_bytes:  # a start can be over before the watch looks
-        return child.EXIT_MEMORY
+        if child.rss_bytes() > settings.memory_limit_bytes:  # a start can be over before the watch looks
+            return child.EXIT_MEMORY
+        memory.collect_rarely()
+        memory.give_back(smaps)
     known = hashlib.sha256(result).hexdigest()
-    memory.collect_rarely()
-    memory.give_back()
-    _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned))
+    _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned, unconfined=unconfined))
     while (request := frames.read_frame(requests.read)) is not None:
         try:
             wall_s, results = _serve(evaluations, msgspec.json.decode(request[0], type=EvaldRequest), request[1:])
@@ -89,6 +101,20 @@ def main() -> int:
         else:
             _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes()), *results)
     return 0
+
+
+def _prepare(settings: EvaldSettings) -> tuple[Callable[[EpochMaterial], "EpochCircuits"], bool]:
+    """Opens every file that evaluations need. Returns what makes them of an epoch, and whether the Fourier plan is pinned."""
+    import numpy.fft  # noqa: F401 (numpy would import it at its first use)
+
+    from veil.fhe import values  # the parent imports this module, and has no Concrete
+    from veil.fhe.evaluation import concrete_runtime, key_file, look_ups
+    from veil.fhe.evaluation.epoch_circuits import EpochCircuits
+
+    values.schema()
+    directory = os.fsdecode(settings.keys_directory)
+    files = key_file.key_files(Path(directory), look_ups.KEYS_MAX) if directory else []
+    return partial(EpochCircuits, files=files, threads=settings.threads), concrete_runtime.transforms().pinned
 
 
 def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[bytes]) -> tuple[float, list[bytes]]:

@@ -105,6 +105,11 @@ class ChildEvaluator:
         """Returns the most memory that the child reported."""
         return self._child.rss_bytes if self._child is not None else 0
 
+    @property
+    def unconfined(self) -> list[str]:
+        """Says what this machine leaves the child that it should not have (:mod:`veil.fhe.evaluation.confinement`)."""
+        return self._child.unconfined if self._child is not None else []
+
     async def start(self) -> None:
         async with self._turn:
             self._closed = False

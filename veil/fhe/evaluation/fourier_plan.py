@@ -1,26 +1,24 @@
 """Makes every evaluator choose the same Fourier plan, so that their results agree bit for bit.
 
-Concrete's runtime picks one of sixteen algorithms for its transforms by timing each for a few milliseconds at its first
-evaluation. The choice changes the rounding in the last bits of every ciphertext, and on a busy machine it is a lottery.
-No setting fixes it, so this module gives the runtime a clock to measure with on which one good plan always wins: the entries
-for ``clock_gettime`` in the runtime library's own relocation tables point to a counter for the time of the first evaluation,
-and back to the C library's afterwards. Nothing else in the process sees that clock.
+Concrete's runtime picks one of sixteen algorithms for a transform by timing each for a few milliseconds. The choice changes the
+rounding in the last bits of every ciphertext, and on a busy machine it is a lottery. No setting fixes it, so this module gives
+the runtime a clock on which one good plan always wins: while the plans are chosen, the library's own pointer to ``clock_gettime``
+leads to a counter. Nothing else in the process sees that clock.
 
-Where that is not possible (another processor, another library layout) evaluation still works: the parent then starts
+Where that is not possible evaluation still works: the parent then starts
 evaluators until one is in the epoch's class.
 """
 
 import contextlib
 import ctypes
 import logging
+import mmap
 from collections.abc import Iterator
+from pathlib import Path
 
-from veil.fhe.evaluation import relocations
+import numpy as np
 
 log = logging.getLogger(__name__)
-
-LIBRARY = "libConcretelangRuntime"
-SYMBOL = b"clock_gettime"
 
 FAST_MEASUREMENTS = frozenset({4, 8})
 """These measurements come out fast: the fifth algorithm (radix 8, decimation in frequency) for half the transform's size, and the
@@ -48,18 +46,35 @@ class _Counter:
 
 
 @contextlib.contextmanager
-def pinned() -> Iterator[bool]:
-    """While this is open, a first evaluation chooses the pinned plan. Yields whether that is so."""
-    slots = relocations.slots(LIBRARY, SYMBOL)
-    if not slots:
+def pinned(library: str) -> Iterator[bool]:
+    """While this is open, the loaded ``library`` (a part of its path) chooses the pinned plan. Yields whether that is so."""
+    counter = _Clock(_Counter().read)
+    real, counting = (ctypes.cast(clock, ctypes.c_void_p).value or 0 for clock in (ctypes.CDLL(None).clock_gettime, counter))
+    pointers = list(_pointers(library, real))
+    if not pointers:
         log.warning("the Fourier plan cannot be pinned here: evaluators will differ and be restarted until they agree")
-        yield False
-        return
-    callback = _Clock(_Counter().read)
-    address = ctypes.cast(callback, ctypes.c_void_p).value or 0
-    before = [(slot, relocations.write(slot, address)) for slot in slots]
     try:
-        yield True
+        for pointer in pointers:
+            _write(pointer, counting)
+        yield bool(pointers)
     finally:
-        for slot, original in before:
-            relocations.write(slot, original)
+        for pointer in pointers:
+            _write(pointer, real)
+
+
+def _pointers(library: str, target: int) -> Iterator[int]:
+    """Yields the addresses at which the library's data holds ``target``."""
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        span, allowed, *_ = line.split()
+        if library in line and allowed in ("r--p", "rw-p"):
+            start, end = (int(address, 16) for address in span.split("-"))
+            words = np.frombuffer((ctypes.c_char * (end - start)).from_address(start), dtype=np.uint64)
+            yield from (start + words.itemsize * int(place) for place in np.flatnonzero(words == target))
+
+
+def _write(pointer: int, target: int) -> None:
+    """Stores a pointer, after making its page writable."""
+    page, size = ctypes.c_void_p(pointer - pointer % mmap.PAGESIZE), ctypes.c_size_t(mmap.PAGESIZE)
+    if ctypes.CDLL(None, use_errno=True).mprotect(page, size, mmap.PROT_READ | mmap.PROT_WRITE) != 0:
+        raise OSError(ctypes.get_errno(), "mprotect of the pointer to the clock")
+    ctypes.c_uint64.from_address(pointer).value = target

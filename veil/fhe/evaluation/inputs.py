@@ -13,6 +13,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from veil.fhe.circuits import layout
+from veil.fhe.circuits.torus import Rows
 from veil.fhe.encoding import Encoding
 from veil.fhe.encryption import repeatable, ring, selection, vectors
 from veil.fhe.encryption.publickey import PublicKey
@@ -25,7 +26,7 @@ class CircuitInputs:
         self._key = key
         self._rerandomises = encoding.inputs == "rerandomised"
 
-    def rows(self, demand: bytes, telemetry: Sequence[bytes | None], names: Sequence[str], places: int) -> list[layout.Rows]:
+    def rows(self, demand: bytes, telemetry: Sequence[bytes | None], names: Sequence[str], places: int) -> list[Rows]:
         """Returns the rows (places, N + 1) of each input in ``names``; an empty place has public constants.
 
         Raises CiphertextInvalid for malformed vectors.
@@ -44,7 +45,7 @@ class CircuitInputs:
             rows[list(given)] = taken
         return inputs
 
-    def _nothing(self, seed: bytes, place: int, name: str) -> layout.Rows:
+    def _nothing(self, seed: bytes, place: int, name: str) -> Rows:
         """Returns an LWE encryption of 0 for one input of one place. Its noise is 2^20 of 2^64; a selected row has 2^48."""
         ((mask, body),) = repeatable.zeros(self._key, 1, seed + place.to_bytes(2, "big") + name.encode())
         return ring.extract(mask, body, 0)

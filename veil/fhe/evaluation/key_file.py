@@ -7,13 +7,14 @@ when the evaluator does. The file has no name, so nothing else opens it and it i
 import contextlib
 import logging
 import mmap
-import shutil
+import os
 import tempfile
 from pathlib import Path
+from typing import BinaryIO
 
 import numpy as np
 
-from veil.fhe.values import Rows
+from veil.fhe.circuits.torus import Rows
 
 log = logging.getLogger(__name__)
 
@@ -21,11 +22,20 @@ DISK_LEFT_BYTES = 1 << 30
 """A key stays in memory where its file would leave less of the disk: the node's journal needs it more."""
 
 
-class ExpandedKey:
-    """Holds one key's words: in a file in ``directory`` where there is room, else in memory."""
+def key_files(directory: Path, count: int) -> list[BinaryIO]:
+    """Returns so many empty files without names, or none where ``directory`` takes no file."""
+    try:
+        return [tempfile.TemporaryFile(dir=directory) for _ in range(count)]
+    except OSError as error:
+        log.warning("the evaluation keys stay in memory: %s: %s", directory, error.strerror)
+        return []
 
-    def __init__(self, rows: Rows, directory: Path | None) -> None:
-        self._mapping = _mapped(rows, directory) if directory is not None else None
+
+class ExpandedKey:
+    """Holds one key's words: in ``file``, which it closes, where the disk has room, else in memory."""
+
+    def __init__(self, rows: Rows, file: BinaryIO | None) -> None:
+        self._mapping = _mapped(rows, file) if file is not None else None
         self.words: Rows = rows.reshape(-1) if self._mapping is None else np.frombuffer(self._mapping, dtype=np.uint64)
 
     def rest(self) -> None:
@@ -38,17 +48,18 @@ class ExpandedKey:
         self.words[:: mmap.PAGESIZE // self.words.itemsize].max()
 
 
-def _mapped(rows: Rows, directory: Path) -> mmap.mmap | None:
+def _mapped(rows: Rows, file: BinaryIO) -> mmap.mmap | None:
     """Returns a read-only mapping of a copy on disk; None where the disk does not take it."""
     try:
-        if shutil.disk_usage(directory).free - rows.nbytes < DISK_LEFT_BYTES:
-            return None
-        with tempfile.TemporaryFile(dir=directory) as file:
+        with file:
+            disk = os.fstatvfs(file.fileno())
+            if disk.f_bavail * disk.f_frsize - rows.nbytes < DISK_LEFT_BYTES:
+                return None
             file.write(rows.data)
             file.flush()
             mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
     except OSError as error:
-        log.warning("an evaluation key stays in memory: %s: %s", directory, error.strerror)
+        log.warning("an evaluation key stays in memory: %s", error.strerror)
         return None
     with contextlib.suppress(OSError):  # a kernel without huge pages
         mapping.madvise(mmap.MADV_HUGEPAGE)

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 import numpy as np
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
-from veil.fhe.values import SEED_WORDS, Rows
+from veil.fhe.circuits.torus import Rows
+from veil.fhe.values import SEED_WORDS
 
 PIECE_WORDS = 1 << 15
 """Masks are made in pieces of about this size, which stay in the processor's cache."""

@@ -2,7 +2,7 @@
 
 Two machines whose processors take different paths through the Fourier transform give results that differ in the last bits, and
 then members cannot check each other. An epoch's own known answer tells classes apart, but only once its keys exist. So a
-small circuit is compiled with the epochs' own settings (hence the same polynomials and decompositions) and evaluated on keys
+few look-ups are made with the epochs' own settings (hence the same polynomials and decompositions), on keys
 and ciphertexts that are the output of a hash function: nobody has a secret for them, they are the same everywhere, and to the
 arithmetic they look like real ones. The digest of the result is the class. Equal digests predict equal results of a real epoch;
 the ceremony's known answer is still what is checked when an evaluator starts.
@@ -18,13 +18,13 @@ import msgspec
 
 from veil.errors import DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
+from veil.fhe.circuits.spec import Parameters
 from veil.fhe.evaluation import installed
 from veil.fhe.evaluation.evalchild import child_environment
-from veil.fhe.material import Parameters
 from veil.types import Digest
 
 PROBE_DEADLINE_S = 120.0
-"""One child has this long: compiling, making up keys and one small evaluation take 1 to 3 s on an idle machine."""
+"""One child has this long: making up keys and one small evaluation take 1 to 3 s on an idle machine."""
 
 PROBES_MAX = 6
 """This many children are started where the Fourier plan cannot be pinned: each draws one of a few classes."""

@@ -2,20 +2,23 @@
 
 import hashlib
 import sys
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import numpy as np
 
 from veil import child
 from veil.fhe import frames, values
+from veil.fhe.circuits import keyset
+from veil.fhe.circuits.spec import Parameters
+from veil.fhe.circuits.torus import OUTPUT_STEP, Numbers, Rows
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.selection import Selector
-from veil.fhe.evaluation import fourier_plan
+from veil.fhe.evaluation import concrete_runtime
+from veil.fhe.evaluation.look_ups import EvaluationKeys
 from veil.fhe.evaluation.probe import DeterminismProbe
-from veil.fhe.material import Parameters
 
-PLACES = 4
+PLACES = keyset.SPECIFIED_PLACES
 """The probe makes this many look-ups."""
 
 TABLE = tuple((5 * value * value + 3 * value + 1) % 16 for value in range(16))
@@ -43,51 +46,28 @@ def main() -> int:
 
 
 def probe(parameters: Parameters) -> DeterminismProbe:
-    """Compiles, makes up keys and ciphertexts, and evaluates once."""
-    from veil.fhe.concrete_import import fhe
-
-    circuit = compiled(parameters)
-    client = circuit.client.specs.serialize()
+    """Makes up keys and ciphertexts, and makes a look-up of each kind that circuits have."""
+    client = keyset.specification(parameters, SECURITY_BITS)
     keys = values.evaluation_keys(client, _stream)
-    gates, _ = values.gates(client)
     inputs = hashlib.sha256(_DOMAIN + client)
     for part in values.payloads(keys):
         inputs.update(hashlib.sha256(part).digest())
-    argument, evaluation_keys = fhe.Value.deserialize(values.craft(gates[0], _selected())), fhe.EvaluationKeys.deserialize(keys)
-    with fourier_plan.pinned() as pinned:
-        result = circuit.server.run(argument, evaluation_keys=evaluation_keys)
-    output = result[0] if isinstance(result, tuple) else result
-    known = hashlib.sha256(values.rows_of(output.serialize()).tobytes())
-    return DeterminismProbe(inputs=inputs.hexdigest(), known=known.hexdigest(), pinned=pinned)
+    result = Numbers(_selected(), EvaluationKeys(keys, parameters)).look_up(np.array(TABLE).take)
+    if parameters == "flooded":
+        result = result.look_up(lambda value: value % 2, step=OUTPUT_STEP).quietened()
+    known = hashlib.sha256(result.rows.tobytes())
+    return DeterminismProbe(inputs=inputs.hexdigest(), known=known.hexdigest(), pinned=concrete_runtime.transforms().pinned)
 
 
-def _selected() -> values.Rows:
+def _selected() -> Rows:
     """Returns inputs of PLACES look-ups, as a demand selects them from tables."""
     demand = _words("demand", (2, 2, vectors.DIMENSION)) >> np.uint64(16) << np.uint64(16)
-    rows: values.Rows = Selector(demand).select(_words("tables", (PLACES, 2, vectors.DIMENSION)))[0]
+    rows: Rows = Selector(demand).select(_words("tables", (PLACES, 2, vectors.DIMENSION)))[0]
     return rows
 
 
-def _words(name: str, shape: tuple[int, ...]) -> values.Rows:
+def _words(name: str, shape: tuple[int, ...]) -> Rows:
     return np.frombuffer(_stream(name, 8 * int(np.prod(shape))), dtype="<u8").reshape(shape).astype(np.uint64)
-
-
-def compiled(parameters: Parameters) -> Any:
-    """Returns a look-up of each kind that circuits have in each place, compiled as they are."""
-    from veil.fhe.circuits.configuration import configuration, with_output_width
-    from veil.fhe.concrete_import import fhe
-
-    table, odd = fhe.LookupTable(list(TABLE)), fhe.LookupTable([value % 2 for value in range(len(TABLE))])
-
-    def look_up(value: Any) -> Any:
-        return table[value]
-
-    def look_up_bit(value: Any) -> Any:
-        return odd[table[value]]
-
-    samples = [np.full(PLACES, value) for value in range(len(TABLE))]
-    function = look_up if parameters == "plain" else with_output_width(look_up_bit, parameters)
-    return fhe.Compiler(function, {"value": "encrypted"}).compile(samples, configuration(parameters, SECURITY_BITS))
 
 
 def _stream(name: str, size_bytes: int) -> bytes:

@@ -15,7 +15,7 @@ from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.joint.parts import JointKeys
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
 from veil.fhe.keys.known_answer import common_class, known_input, right_bits
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 from veil.types import Digest, Epoch, Secret
 
 
@@ -35,9 +35,7 @@ def decryptions_of(plan: CeremonyPlan, dealers: int) -> int:
     return left
 
 
-def material_of_keys(
-    plan: CeremonyPlan, encoding: Encoding, circuits: tuple[CircuitMaterial, ...], keys: JointKeys, dealers: int
-) -> EpochMaterial:
+def material_of_keys(plan: CeremonyPlan, encoding: Encoding, keys: JointKeys, dealers: int) -> EpochMaterial:
     """Returns the material, its classes still empty. Raises ConfigInvalid as :func:`decryptions_of`."""
     public = PublicKey.from_bytes(keys.public_key)
     return EpochMaterial(
@@ -47,9 +45,9 @@ def material_of_keys(
         threshold=plan.threshold,
         public_key=keys.public_key,
         evaluation_keys=keys.evaluation_keys,
-        circuits=circuits,
+        circuits=plan.circuits,
         encoding=encoding.to_json(),
-        known_input=known_input(public, encoding, circuits[0].candidates, seed=b"veil/known-input/1" + public.name.key_id),
+        known_input=known_input(public, encoding, plan.circuits[0].candidates, seed=b"veil/known-input/1" + public.name.key_id),
         classes=(),
         flooding_bits=flooding.flooding_bits(plan.parameters, plan.members, plan.threshold, dealers),
         max_decryptions=decryptions_of(plan, dealers),

@@ -1,4 +1,4 @@
-"""Describes the keys that an epoch's circuits ask for, as Concrete's client specification states them."""
+"""Describes the keys that an epoch's circuits need, as Concrete's client specification states them."""
 
 import json
 import math
@@ -44,7 +44,7 @@ class KeyLayout:
 
     @classmethod
     def of(cls, client: bytes) -> "KeyLayout":
-        """Reads the client specification of a circuit that this machine compiled."""
+        """Reads a client specification of this release (:func:`veil.fhe.circuits.keyset.specification`)."""
         keyset = json.loads(client)["keyset"]
         inputs, outputs = (values.lwe(gates[0])["encryption"] for gates in values.gates(client))
         bootstrapping, switching = (tuple(map(_key_of, keyset[kind])) for kind in values.KEY_KINDS)

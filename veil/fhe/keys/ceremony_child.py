@@ -1,6 +1,6 @@
 """An epoch's secret key lives and dies in this child (``python -m veil.fhe.keys.ceremony_child``).
 
-Compiles the circuits, generates keys, makes the public key and the shares, and writes all of it to its parent, the dealer,
+Generates keys, makes the public key and the shares, and writes all of it to its parent, the dealer,
 through a pipe: the secret itself exists in this process only, the shares together in these two and the pipe, never on a disk.
 The process then ends.
 
@@ -8,19 +8,18 @@ Left alone, Concrete draws all seeds from the processor (RDSEED). The keys' seed
 (:mod:`veil.fhe.keys.key_noise`), are the operating system's here, which has other sources beside the processor.
 """
 
+import math
 import secrets
 import sys
-import tempfile
-from pathlib import Path
-from typing import Any
 
 import msgspec
 
 from veil import child
 from veil.fhe import frames, values
+from veil.fhe.circuits import keyset
 from veil.fhe.decryption import flooding, keyshare
 from veil.fhe.encoding import Encoding, parse_encoding
-from veil.fhe.encryption import publickey
+from veil.fhe.encryption import publickey, vectors
 from veil.fhe.keys import key_noise
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
 from veil.fhe.keys.known_answer import known_input
@@ -47,17 +46,15 @@ def main() -> int:
 
 def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
     """Returns the material (its classes still empty), then each member's share."""
-    from veil.fhe.circuits.build import compiled  # imports Concrete: only here
-    from veil.fhe.keys.compilation import check_gates, materials_of
+    from veil.fhe.concrete_import import fhe  # only here
 
-    circuits = compiled(plan.circuits, plan.parameters)
-    first = next(iter(circuits.values())).client
-    first.keygen(secret_seed=secrets.randbits(SEED_BITS))
-    materials = materials_of(circuits, _archive)
-    given, made = check_gates(materials, plan.parameters)
-    keyset = first.keys.serialize()
-    public = publickey.generate(values.secret_key(keyset, given.key_id), given.deviation, plan.epoch)
-    known = known_input(public, encoding, materials[0].candidates)
+    security = keyset.security_of(plan.circuits)
+    specification = keyset.specification(plan.parameters, security)
+    client = fhe.Client(fhe.ClientSpecs.deserialize(specification))
+    client.keygen(secret_seed=secrets.randbits(SEED_BITS))
+    keys, deviation = client.keys.serialize(), math.sqrt(keyset.VARIANCES[security][vectors.DIMENSION])
+    public = publickey.generate(values.secret_key(keys, keyset.INPUT_SECRET), deviation, plan.epoch)
+    known = known_input(public, encoding, plan.circuits[0].candidates)
     bits_per_result = max(spec.result_bits for spec in plan.circuits)
     material = EpochMaterial(
         epoch=Epoch(plan.epoch),
@@ -65,24 +62,17 @@ def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
         members=plan.members,
         threshold=plan.threshold,
         public_key=public.to_bytes(),
-        evaluation_keys=key_noise.with_noise(first.keys.evaluation.serialize(), materials[0].client),
-        circuits=materials,
+        evaluation_keys=key_noise.with_noise(client.keys.evaluation.serialize(), specification),
+        circuits=plan.circuits,
         encoding=encoding.to_json(),
         known_input=known,
         classes=(),
         flooding_bits=flooding.flooding_bits(plan.parameters, plan.members, plan.threshold),
         max_decryptions=flooding.max_decryptions(plan.parameters, plan.members, plan.threshold, bits_per_result),
     )
-    opening = values.secret_key(keyset, made.key_id)
+    opening = values.secret_key(keys, keyset.output_secret(plan.parameters))
     shares = keyshare.deal(public.name, opening.tolist(), plan.members, plan.threshold)
     return [material.to_bytes(), *(share.to_secret().reveal() for share in shares)]
-
-
-def _archive(circuit: Any) -> bytes:
-    with tempfile.TemporaryDirectory(prefix="veil-circuit-") as directory:
-        path = Path(directory) / "server.zip"
-        circuit.server.save(str(path))
-        return path.read_bytes()
 
 
 if __name__ == "__main__":

@@ -5,10 +5,9 @@ from typing import cast, get_args
 import msgspec
 
 from veil.errors import ConfigInvalid
-from veil.fhe.circuits.spec import CircuitSpec, check_spec
+from veil.fhe.circuits.spec import CircuitSpec, Parameters, check_spec
 from veil.fhe.decryption.flooding import max_decryptions
 from veil.fhe.decryption.threshold import MEMBERS_MAX
-from veil.fhe.material import Parameters
 
 
 class CeremonyPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):

@@ -1,6 +1,6 @@
 """The dealer of a key ceremony (``python -m veil.fhe.keys.dealer``) holds all shares for a moment, and gives out sealed ones.
 
-A child of its own compiles the circuits and deals; the secret key dies with it. The dealer is trusted for that moment: an
+A child of its own makes the keys and deals; the secret key dies with it. The dealer is trusted for that moment: an
 attacker who reads its memory then has all shares, so it allows neither debuggers nor core files. It starts a few evaluators to
 find the determinism class that is most common on this machine, and decrypts the known answer with the fresh shares: an epoch that
 does not work is not published.

@@ -8,7 +8,6 @@ from collections import Counter
 from veil.errors import FheUnavailable
 from veil.fhe import frames
 from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import FINER_SHIFT, Encoding, Table, parse_encoding
 from veil.fhe.encryption import selection
 from veil.fhe.encryption.publickey import PublicKey
@@ -53,8 +52,7 @@ def known_input(public: PublicKey, encoding: Encoding, candidates: int, seed: by
 
 def right_bits(material: EpochMaterial) -> list[int]:
     """Returns the bits that the result of the known input must open to."""
-    first = material.circuits[0]
-    spec = CircuitSpec(first.profile, first.shape, first.candidates, first.marks)
+    spec = material.circuits[0]
     slots, tables = known_question(parse_encoding(material.encoding), spec.candidates)
     return clear.reference(spec, tables, slots)
 

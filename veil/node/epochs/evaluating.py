@@ -55,6 +55,8 @@ class MemberEvaluator:
             return ConditionVerdict(False, reason, f"this member abstains: {self._abstains.message}")
         if not self.pid:
             return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being restarted")
+        if gaps := "; ".join(self.child.unconfined):
+            return ConditionVerdict(True, "InClass", f"the evaluator works, but this machine does not confine it fully: {gaps}")
         return ConditionVerdict(True, "InClass")
 
     async def keep_running(self) -> None:

@@ -9,7 +9,7 @@ The share goes with the keys: a disk that is read later then opens nothing of th
 
 import logging
 
-from veil.ceremony.publication import material_digests
+from veil.ceremony.publication import blobs_of
 from veil.errors import DigestMismatch, NotFound, WireInvalid
 from veil.mesh.blobs import BlobStore
 from veil.store.journal import StoredShares
@@ -59,4 +59,4 @@ class RetiredEpochs:
             epoch = decode_epoch(self._blobs.read(digest))
         except (NotFound, DigestMismatch, WireInvalid):
             return None
-        return {*material_digests(epoch), *map(Digest, epoch.shares)}
+        return set(blobs_of(epoch))

@@ -48,7 +48,7 @@ class CeremonyTerms(Message, frozen=True, tag="veil/ceremony-terms.1"):
     sealing_keys: PerMember
     determinism_class: Bytes32
     circuits: Annotated[tuple[tuple[Word, Bytes32], ...], Meta(max_length=120)]
-    """The name and the digest of each circuit, as this dealer compiled it."""
+    """The name of each circuit, and the digest of the specification of its keys."""
 
 
 class DealerHello(Message, frozen=True, tag="veil/dealer-hello.1"):

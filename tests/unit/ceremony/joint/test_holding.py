@@ -1,4 +1,4 @@
-"""What a joint ceremony refuses before it compiles or posts anything."""
+"""What a joint ceremony refuses before it posts anything."""
 
 from dataclasses import replace
 from pathlib import Path

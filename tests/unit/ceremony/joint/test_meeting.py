@@ -35,7 +35,7 @@ DIFFERENCES: dict[str, tuple[Any, str]] = {
     "committee": (tuple(one.peer_id for one in IDENTITIES[2::-1]), "the committee cleo, bert, anna, not anna, bert, cleo"),
     "sealing_keys": ((OTHER,) * 3, "a committee file with another entry of anna, bert, cleo"),
     "determinism_class": (OTHER, "a machine of the determinism class 787878787878"),
-    "circuits": ((("default-top-1-of-4", OTHER),), "circuits that compile to other bytes"),
+    "circuits": ((("default-top-1-of-4", OTHER),), "circuits for keys of other sizes"),
 }
 
 

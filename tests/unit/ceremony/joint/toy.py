@@ -5,13 +5,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from veil.ceremony.joint.mathematics import KeysOnTrial
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.joint.run import MessageInvalid
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 from veil.types import Epoch
 from veil.wire.codec import sha256
 
 INVALID = b"no point".ljust(32)
-CIRCUIT = CircuitMaterial(name="default-top-1-of-4", profile="default", shape="top", candidates=4, server=b"s", client=b"c")
+CIRCUIT = CircuitSpec("default", "top", 4, 2)
 
 Twist = Callable[[int, int | str, bytes], bytes]
 """Given the run, the turn (or "part", "partial", "result") and the right bytes, returns what a dealer uses instead."""

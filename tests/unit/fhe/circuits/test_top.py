@@ -35,15 +35,14 @@ class Phases:
         return len(self.values)
 
     def __getitem__(self, places: slice) -> "Phases":
-        assert self.values[places], "the compiler takes no empty vector"
         return self._with(self.values[places])
 
-    def __add__(self, other: "Phases") -> "Phases":
-        (added,) = other.values
+    def __add__(self, other: "Phases | int") -> "Phases":
+        (added,) = other.values if isinstance(other, Phases) else (other,)
         return self._with([LIAR if value is LIAR else value + added for value in self.values])
 
-    def __sub__(self, other: "Phases") -> "Phases":
-        return self + self._with([-value for value in other.values])
+    def __neg__(self) -> "Phases":
+        return self._with([-value for value in self.values])
 
     def sum(self) -> "Phases":
         return self._with([sum(self.values)])
@@ -62,7 +61,7 @@ class Phases:
 def run(levels: Sequence[int | None], marks: int, lies: Sequence[int] = ()) -> tuple[list[int], int]:
     """The result's bits, and how many look-ups they took."""
     level = Phases(list(levels), iter(lies), [])
-    outputs = all_that_fit(level) if marks == len(levels) else top(level, level._with([marks]))
+    outputs = all_that_fit(level) if marks == len(levels) else top(level, marks)
     return [bit for output in outputs for bit in output.values], sum(level.looked_up)
 
 

@@ -5,11 +5,10 @@ import random
 import pytest
 
 from veil.fhe.circuits import choose_clear, pairs_clear, precise_clear, rank_clear
-from veil.fhe.circuits.spec import CLASSES_MIN, OPENED_PAIRS_MAX, PAIRS_MAX, CircuitSpec
+from veil.fhe.circuits.spec import CLASSES_MIN, OPENED_PAIRS_MAX, PAIRS_MAX, CircuitSpec, Profile
 from veil.fhe.decryption.decision import order_of
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 from veil.fhe.levels import FINER_LEVELS
-from veil.fhe.material import Profile
 
 LAST = INFEASIBLE_LEVEL
 SIZES = [2, 3, 4, 8, 15, 16, CLASSES_MIN, 32, 64]

@@ -7,11 +7,10 @@ from fractions import Fraction
 import numpy as np
 import pytest
 
-from veil.fhe.circuits.spec import epoch_circuits
+from veil.fhe.circuits.spec import Parameters, epoch_circuits
 from veil.fhe.decryption import flooding
 from veil.fhe.decryption.flooding import ADVANTAGE_MAX, FISHER, UNIFORMS, averaging, flooding_bits, max_decryptions, uniform_bound
 from veil.fhe.decryption.threshold import HALF_WINDOW
-from veil.fhe.material import Parameters
 
 
 def sum_of_uniforms(width: int, terms: int = UNIFORMS) -> np.ndarray:

@@ -13,10 +13,9 @@ from veil.fhe.encryption import publickey, vectors
 from veil.fhe.joint.epoch import decryptions_of, material_of_keys
 from veil.fhe.joint.parts import JointKeys
 from veil.fhe.keys.ceremony_plan import make_plan
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 
 SPECS = (CircuitSpec("default", "choose", 4), CircuitSpec("default", "top", 16, 2))
-CIRCUITS = (CircuitMaterial(name=SPECS[0].name, profile="default", shape="choose", candidates=4, server=b"", client=b""),)
 PADS = structs.replace(default_encoding(), telemetry="pads", demands="pads")
 
 
@@ -26,7 +25,7 @@ def some_keys() -> JointKeys:
 
 
 def material(keys: JointKeys, encoding: Encoding = PADS, dealers: int = 3) -> EpochMaterial:
-    return material_of_keys(make_plan(7, 5, 3, SPECS, "flooded"), encoding, CIRCUITS, keys, dealers)
+    return material_of_keys(make_plan(7, 5, 3, SPECS, "flooded"), encoding, keys, dealers)
 
 
 @pytest.mark.parametrize("encoding", [PADS, default_encoding()], ids=["pads", "rows"])

@@ -5,11 +5,12 @@ from dataclasses import replace
 import numpy as np
 
 from veil.ceremony.publication import publication
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.encoding import default_encoding
 from veil.fhe.encryption import publickey, vectors
 from veil.fhe.keys.ceremony import CeremonyResult
-from veil.fhe.material import CircuitMaterial, EpochMaterial
+from veil.fhe.material import EpochMaterial
 from veil.identity import Identity, seal
 from veil.types import Digest, Epoch, PeerId, Secret
 from veil.wire.nodes import KeyEpoch
@@ -23,9 +24,7 @@ MATERIAL = EpochMaterial(
     threshold=2,
     public_key=KEY.to_bytes(),
     evaluation_keys=b"evaluation keys",
-    circuits=(
-        CircuitMaterial(name="digc7-n4-r4", profile="default", shape="choose", candidates=4, server=b"server", client=b"client"),
-    ),
+    circuits=(CircuitSpec("default", "choose", 4),),
     encoding=default_encoding().to_json(),
     known_input=b"known input",
     classes=(Digest(b"c" * 32),),

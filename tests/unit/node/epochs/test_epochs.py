@@ -41,7 +41,7 @@ def test_no_share_is_published_bare() -> None:
     assert not any(share(member).reveal()[100:200] in content for member in (1, 2) for content in blobs.values())
 
 
-@pytest.mark.parametrize("index", range(6))
+@pytest.mark.parametrize("index", range(4))
 def test_a_blob_that_is_missing_or_another_is_refused(index: int) -> None:
     epoch, blobs = published(*others())
     digest = material_digests(epoch)[index]

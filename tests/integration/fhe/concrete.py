@@ -1,0 +1,12 @@
+"""Gives tests Concrete's own client for the stated keys."""
+
+from typing import Any
+
+from veil.fhe.circuits import keyset
+from veil.fhe.circuits.spec import Parameters
+
+
+def concrete_client(parameters: Parameters, security: keyset.SecurityBits) -> Any:
+    from veil.fhe.concrete_import import fhe
+
+    return fhe.Client(fhe.ClientSpecs.deserialize(keyset.specification(parameters, security)))

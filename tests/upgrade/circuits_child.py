@@ -1,0 +1,112 @@
+"""Deals an epoch, or evaluates all circuits of one, with the release that PYTHONPATH names: so it finds modules by several names.
+
+    circuits_child.py deal FOLDER PARAMETERS DEALERS CIRCUITS
+    circuits_child.py evaluate FOLDER
+    circuits_child.py evaluate-thin FOLDER
+
+CIRCUITS is a list of the arguments of CircuitSpec, in JSON. An evaluation prints the digest of each circuit's result.
+"""
+
+import asyncio
+import contextlib
+import hashlib
+import importlib
+import inspect
+import json
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from veil.fhe import frames
+from veil.fhe.circuits.spec import CircuitSpec
+from veil.identity import Identity
+
+HEAD_BYTES = 256
+"""A vector says what it is in fewer bytes than this."""
+
+THIN_WORDS = 2
+"""A thin key switch leaves so many words of a mask. A bootstrap skips words that are 0, and is then a hundred times faster."""
+
+
+def module(*names: str) -> Any:
+    for name in names[:-1]:
+        with contextlib.suppress(ModuleNotFoundError):
+            return importlib.import_module(f"veil.{name}")
+    return importlib.import_module(f"veil.{names[-1]}")
+
+
+files = module("node.epoch_files", "ceremony.epoch_files")
+publication = module("node.publication", "ceremony.publication")
+
+
+async def deal(folder: Path, parameters: str, dealers: int, circuits: tuple[CircuitSpec, ...]) -> None:
+    ceremony, peers = module("fhe.ceremony", "fhe.keys.ceremony"), [Identity.generate().peer_id for _ in range(3)]
+    if dealers > 1:
+        from tests.integration.fhe.joint import deal_jointly
+
+        joint = await deal_jointly(1, circuits=circuits, dealers=dealers, parameters=parameters)
+        result = ceremony.CeremonyResult(joint.material, (b"1", b"2", b"3"))
+    else:
+        members = {"members": 3} if "members" in inspect.signature(ceremony.hold_ceremony).parameters else {"committee": peers}
+        result = await ceremony.hold_ceremony(1, **members, threshold=2, circuits=circuits, parameters=parameters)
+    files.save_epoch(folder, *publication.publication(result, peers))
+
+
+def material_in(folder: Path) -> Any:
+    epoch, store = files.load_epoch(folder)
+    return publication.material_of(epoch, {digest: store.read(digest) for digest in publication.material_digests(epoch)})
+
+
+def questions(material: Any) -> Iterator[tuple[str, bytes, list[bytes | None]]]:
+    """Each place has another ciphertext of anything, and one of every second circuit is empty.
+
+    Every entry of a table changes the bytes of every look-up in it, so one question shows any difference.
+    """
+    demand, honest, *_ = frames.unpack(material.known_input)
+    for number, circuit in enumerate(material.circuits):
+        tails = (hashlib.shake_256(bytes([place])).digest(len(honest) - HEAD_BYTES) for place in range(circuit.candidates))
+        telemetry: list[bytes | None] = [honest[:HEAD_BYTES] + tail for tail in tails]
+        if number % 2 and circuit.candidates > 2:
+            telemetry[1] = None
+        yield circuit.name, demand, telemetry
+
+
+async def evaluate(material: Any) -> None:
+    """As a member does: an evaluator starts only if its known answer is the epoch's."""
+    evaluator = module("fhe.evaluator", "fhe.evaluation.evaluator").ChildEvaluator(material, evaluate_deadline_s=300.0)
+    await evaluator.start()
+    try:
+        for question in questions(material):
+            print(question[0], (await evaluator.evaluate(*question)).digest.hex())
+    finally:
+        await evaluator.close()
+
+
+def evaluate_thin(material: Any) -> None:
+    """The results open to nothing, but still depend on every step of a circuit."""
+    from veil.fhe.evaluation import expansion, fourier_plan
+    from veil.fhe.evaluation.epoch_circuits import EpochCircuits
+
+    def thin(*arguments: Any) -> Any:
+        rows = whole(*arguments)
+        rows[:, THIN_WORDS:-1] = 0
+        return rows
+
+    whole, expansion.keyswitch_key = expansion.keyswitch_key, thin
+    circuits, pins_itself = EpochCircuits(material), bool(inspect.signature(fourier_plan.pinned).parameters)
+    with contextlib.nullcontext() if pins_itself else fourier_plan.pinned():
+        for question in questions(material):
+            print(question[0], hashlib.sha256(circuits.evaluate(*question)[0]).hexdigest())
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["deal", folder, parameters, dealers, circuits]:
+            asyncio.run(deal(Path(folder), parameters, int(dealers), tuple(CircuitSpec(*one) for one in json.loads(circuits))))
+        case ["evaluate", folder]:
+            asyncio.run(evaluate(material_in(Path(folder))))
+        case ["evaluate-thin", folder]:
+            evaluate_thin(material_in(Path(folder)))
+        case other:
+            sys.exit(f"not understood: {other}")

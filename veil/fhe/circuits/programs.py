@@ -1,0 +1,28 @@
+"""Runs the circuit that an epoch names. These are all the programs that an evaluator has."""
+
+from veil.fhe.circuits import tables
+from veil.fhe.circuits.choose import choose
+from veil.fhe.circuits.pairs import pairs
+from veil.fhe.circuits.precise import choose_one
+from veil.fhe.circuits.rank import rank
+from veil.fhe.circuits.spec import CircuitSpec, Parameters
+from veil.fhe.circuits.top import all_that_fit, top
+from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
+
+
+def run(spec: CircuitSpec, parameters: Parameters, level: Numbers, finer: Numbers | None = None) -> Numbers:
+    """Returns the result's bits, in units of OUTPUT_STEP. Only the profile ``precise`` has ``finer``."""
+    bits = _marks(spec, parameters, level) if spec.shape == "top" else _by_scores(spec, tables.scores(level), finer)
+    return bits.quietened() if parameters == "flooded" else bits
+
+
+def _by_scores(spec: CircuitSpec, scores: Numbers, finer: Numbers | None) -> Numbers:
+    if spec.shape == "choose":
+        return choose(scores) if finer is None else choose_one(scores, finer)
+    return pairs(scores, finer) if spec.shape == "pairs" else rank(scores, finer)
+
+
+def _marks(spec: CircuitSpec, parameters: Parameters, level: Numbers) -> Numbers:
+    """Multiplying makes outputs of the bits, with eight times their noise. That suffices where a wide look-up follows."""
+    bits = joined(all_that_fit(level) if spec.marks == spec.candidates else top(level, spec.marks))
+    return bits * (OUTPUT_STEP // STEP) if parameters == "flooded" else bits.look_up(lambda bit: bit != 0, step=OUTPUT_STEP)
