@@ -7,6 +7,7 @@ its own release.
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -20,7 +21,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import processes_of
-from tests.e2e.cluster.rotation import committee_of_all, hold, switch_to
+from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, hold, key, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
 
@@ -191,14 +192,18 @@ def test_nodes_of_the_last_release_work_beside_present_ones(mixed: Mixed) -> Non
     all_work_for_all([Space(mixed, "e", "node-1", "node-3"), Space(mixed, "f", "node-3", "node-1")])
 
 
-def test_a_mixed_cluster_rotates_to_an_epoch_with_open_marks(mixed: Mixed, tmp_path: Path) -> None:
-    """The present code deals. Members of the last release evaluate and decrypt: there is no quorum without them."""
+def test_a_mixed_cluster_rotates_to_an_epoch_that_only_names_its_circuits(mixed: Mixed, tmp_path: Path) -> None:
+    """Nodes of the last release cannot be in its committee, but go on as candidates and coordinators."""
     mixed.update("node-1")
     apply(mixed.new, workload("closed", confidential=True))
     wait_for(mixed.new, "closed")
     before = containers(mixed.new, "closed")
-    dealt = hold(mixed.new, committee_of_all(mixed.new, tmp_path, mixed.of), "--open-marks")
-    assert (dealt["sealsMarks"], dealt["abstaining"]) == (False, [])
+    everyone = ("ceremony", "--committee", str(committee_of_all(mixed.new, tmp_path, mixed.of)), "--threshold", "2")
+    refused = key(mixed.new, *everyone, check=False)
+    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-2", "node-3"]), refused.stderr
+    (tmp_path / "committee.yaml").write_text(HEAD + key(mixed.new, "classes", *PLAIN).stdout)
+    dealt = hold(mixed.new, tmp_path / "committee.yaml", "--mode", "designated", "--threshold", "1")
+    assert dealt["abstaining"] == []
     switch_to(mixed.new, dealt, workloads=1)
     apply(
         mixed.new, workload("closed", replicas=REPLICAS, confidential=True), workload("apart", replicas=REPLICAS, placement=APART)

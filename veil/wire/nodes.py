@@ -167,7 +167,7 @@ class SealingReport(ClassReport, frozen=True, tag="veil/class-report.2"):
 
 
 NO_ARCHIVE = bytes(32)
-"""An epoch has this in place of a digest of compiled code. Nodes before 0.8.0 read such an epoch, but cannot evaluate in it."""
+"""An epoch has this in place of a digest of compiled code. Nodes before 0.8.0 can use such an epoch outside its committee."""
 
 
 class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
@@ -215,6 +215,11 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     flooding_bits: UInt
     shares: Annotated[tuple[bytes, ...], Meta(max_length=64)]
     """The secret key's Shamir shares' digests, in committee order: each sealed share is a blob for its member."""
+
+    @property
+    def has_archives(self) -> bool:
+        """True if a release before 0.8.0 made it: then its evaluators find the compiled code that they need."""
+        return any(circuit.server != NO_ARCHIVE for circuit in self.circuits)
 
     @property
     def seals_marks(self) -> bool:

@@ -8,12 +8,12 @@ from veil.ceremony.epoch_files import save_epoch
 from veil.ceremony.publication import publication
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.keys.ceremony import CeremonyResult
-from veil.types import Epoch
+from veil.types import Epoch, PeerId
 
 
-def dealt(place: Place, number: int, *, sealed: bool) -> str:
-    """Returns the directory of a ceremony whose committee is outside the cluster: the guard is about all members."""
-    (choose,), committee = MATERIAL.circuits, others()
+def dealt(place: Place, number: int, *, sealed: bool, member: PeerId | None = None) -> str:
+    """Returns the directory of a ceremony whose committee is outside the cluster, but for ``member``."""
+    (choose,), committee = MATERIAL.circuits, (member, others()[0]) if member else others()
     circuits = (choose, CircuitSpec("default", "top", 4, 2)) if sealed else (choose,)
     material = replace(MATERIAL, epoch=Epoch(number), circuits=circuits)
     directory = place.root / f"epoch-{number}"

@@ -12,7 +12,7 @@ from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, R
 from veil.cli.connection import parse_duration
 from veil.cli.registry.administration import PATH, directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
-from veil.cli.registry.sealed_marks import OR_OPEN_MARKS, check_all_open_marks
+from veil.cli.registry.sealed_marks import OR_OPEN_MARKS, check_all_open_marks, check_committee_has_circuits
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
@@ -94,7 +94,7 @@ def ceremony(
     output: str,
     directory: Path,
 ) -> None:
-    """Create a key epoch: compile circuits, make keys, and encrypt a share for each member.
+    """Create a key epoch: make keys, and encrypt a share for each member.
 
     With --dealer, nodes of different organisations make the keys jointly, and the secret key is never on any machine. Each
     dealer's operator runs the same command while its node runs. After an interruption or a time-out, run it again to resume.
@@ -106,7 +106,7 @@ def ceremony(
     The --out directory holds no readable secret. Publish it with `veil key publish`.
 
     The epoch seals its marks: each node opens only its own part of a decision. The command refuses that while the node in --dir
-    does not know that every member of the cluster runs 0.5.0 or later.
+    does not know that every member of the cluster runs 0.5.0 or later, and every member of the committee 0.8.0 or later.
     """
     if give_up:
         _give_up(directory, output)
@@ -198,6 +198,7 @@ async def _ceremony(
         if plan.seals_marks:
             check_all_open_marks(directory, projection.members(), otherwise=OR_OPEN_MARKS)
         committee = read_committee(committee_file, chain.cluster, projection.members())
+        check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)
     plan = plan.for_committee(len(committee.peers))
     where = out or Path.cwd() / f"epoch-{epoch}"

@@ -40,6 +40,8 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
         check_all_read_joint(directory, projection.members(), otherwise=otherwise or OR_ONE_DEALER)
     elif epoch.seals_marks:
         sealed_marks.check_all_open_marks(directory, projection.members(), otherwise=otherwise or sealed_marks.OR_OPEN_MARKS)
+    if not epoch.has_archives:
+        sealed_marks.check_committee_has_circuits(directory, projection.members(), epoch.committee, otherwise=otherwise)
 
 
 def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) -> None:

@@ -111,6 +111,7 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
     The other nodes fetch the files from that node. The first epoch is active at once. A later one waits for `veil key activate`.
     An epoch that seals its marks is refused while a member of the cluster is older than 0.5.0, or its version is unknown.
     An epoch of several dealers needs 0.7.0, and the signatures of all its dealers, which are members of different organisations.
+    The committee of an epoch that this release made needs 0.8.0.
     """
     asyncio.run(_publish(epoch_directory, keystore, directory))
 
@@ -124,7 +125,7 @@ async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path
     from veil.wire.dealers import dealers_of
 
     epoch, _ = load_epoch(epoch_directory)
-    if epoch.seals_marks or dealers_of(epoch):  # nodes may have joined since the ceremony
+    if epoch.seals_marks or dealers_of(epoch) or not epoch.has_archives:  # nodes may have joined since the ceremony
         async with registry_read(directory, None) as (_, projection):
             check_independent(epoch, projection.members())
             check_usable(epoch, projection, directory)

@@ -1,10 +1,10 @@
-"""Keeps a key epoch that seals its marks out of a cluster until every member can open one.
+"""Keeps a key epoch out of a cluster until the nodes that have to use it can.
 
-Each candidate opens its own mark, so this concerns all members and not only the committee. An older node would drop out of
-placement, as a candidate and as a coordinator.
+Each candidate opens its own mark, so sealed marks concern all members: an older node would drop out of placement, as a candidate
+and as a coordinator. Only the committee evaluates, so only its members need circuits of their own.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 SEALED_SINCE = (0, 5, 0)
 """Nodes open their own marks from this release on."""
 
+OWN_CIRCUITS_SINCE = (0, 8, 0)
+"""Evaluators run their own release's circuits from this one on. Older ones need compiled code, which no new epoch brings."""
+
+OR_OTHER_COMMITTEE = "or hold a ceremony for a committee of updated nodes. The active epoch keeps working meanwhile"
 OR_OPEN_MARKS = "or hold a ceremony with --open-marks, for an epoch that older nodes can use"
 OR_FORCE = "or give --force: older nodes then take no part in placement"
 
@@ -45,8 +49,23 @@ def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *
     check_all_run(SEALED_SINCE, "an epoch that seals its marks", directory, members, otherwise=otherwise)
 
 
+def check_committee_has_circuits(
+    directory: Path, members: Mapping[PeerId, "NodeRow"], committee: Collection[bytes], *, otherwise: str = ""
+) -> None:
+    """Raises as :func:`check_all_open_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
+    if seated := {peer: row for peer, row in members.items() if peer in committee}:
+        what, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
+        check_all_run(OWN_CIRCUITS_SINCE, what, directory, seated, otherwise=otherwise, where="every member of its committee")
+
+
 def check_all_run(
-    since: tuple[int, int, int], what: str, directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str
+    since: tuple[int, int, int],
+    what: str,
+    directory: Path,
+    members: Mapping[PeerId, "NodeRow"],
+    *,
+    otherwise: str,
+    where: str = "every node",
 ) -> None:
     """Raises as :func:`check_all_open_marks` does, for ``what``, which needs the release ``since``."""
     from veil.errors import Conflict
@@ -54,7 +73,7 @@ def check_all_run(
 
     if older := too_old(members, nodes_known_to(directory, otherwise=otherwise), since):
         raise Conflict(
-            f"{what} needs Veil {version_text(since)} or later on every node, and these run "
+            f"{what} needs Veil {version_text(since)} or later on {where}, and these run "
             f"an older or unknown version: {', '.join(older)}",
             hint=f"update and start them (`veil get nodes` shows versions) or remove them (`veil node remove`), {otherwise}",
         )
