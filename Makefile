@@ -176,7 +176,7 @@ SOAK_FHE_joint := sizes malformed flooded top
 soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (an hour; SOAK_FHE_KEYS=dealer or joint: half)
 
 soak-fhe-released: setup ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
-	@SOAK_FHE_CASES=1 nice $(PYTEST) tests/upgrade/test_released_circuits.py
+	@SOAK_FHE_CASES=1 $(PYTEST) tests/upgrade/test_released_circuits.py
 
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
 	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)

@@ -18,6 +18,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from veil.fhe import frames
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.identity import Identity
@@ -25,8 +27,9 @@ from veil.identity import Identity
 HEAD_BYTES = 256
 """A vector says what it is in fewer bytes than this."""
 
-THIN_WORDS = 2
-"""A thin key switch leaves so many words of a mask. A bootstrap skips words that are 0, and is then a hundred times faster."""
+THIN_ROWS, THIN_WORDS = 40, 2
+"""A thin key switching key has so many rows, with so many words of a mask, and else zeros. These take no memory, and a bootstrap
+skips them."""
 
 
 def module(*names: str) -> Any:
@@ -90,8 +93,9 @@ def evaluate_thin(material: Any) -> None:
 
     def thin(*arguments: Any) -> Any:
         rows = whole(*arguments)
-        rows[:, THIN_WORDS:-1] = 0
-        return rows
+        kept, words = np.zeros(rows.shape, rows.dtype), [*range(THIN_WORDS), -1]
+        kept[:THIN_ROWS, words] = rows[:THIN_ROWS, words]
+        return kept
 
     whole, expansion.keyswitch_key = expansion.keyswitch_key, thin
     circuits, pins_itself = EpochCircuits(material), bool(inspect.signature(fourier_plan.pinned).parameters)

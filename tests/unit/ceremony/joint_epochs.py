@@ -8,6 +8,7 @@ from nacl.public import PublicKey, SealedBox
 from tests.unit.node.epochs.published import MATERIAL
 from veil.ceremony.approval import Draft, approve, approved, joint_draft
 from veil.ceremony.committee import Committee
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.keyshare import KeyShare, unnamed
 from veil.fhe.encryption import vectors
 from veil.identity import Identity
@@ -15,7 +16,7 @@ from veil.types import ClusterId, Digest, Epoch, PeerId
 from veil.wire.dealers import JointKeyEpoch
 from veil.wire.nodes import ClassReport
 
-CIRCUITS = (*MATERIAL.circuits, replace(MATERIAL.circuits[0], name="default-top-2-of-4", shape="top"))
+CIRCUITS = (*MATERIAL.circuits, CircuitSpec("default", "top", 4, 2))
 
 
 def in_order(*dealers: Identity) -> list[Identity]:

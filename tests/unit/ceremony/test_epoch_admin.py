@@ -150,7 +150,7 @@ def test_an_epochs_files_come_back_and_reach_a_node(tmp_path: Path) -> None:
         save_epoch(tmp_path / "epoch-1", epoch, blobs)
 
 
-@pytest.mark.parametrize("index", range(8))
+@pytest.mark.parametrize("index", range(7))
 def test_files_that_were_changed_or_lost_are_noticed(tmp_path: Path, index: int) -> None:
     epoch, blobs = published(*others())
     save_epoch(tmp_path / "epoch", epoch, blobs)

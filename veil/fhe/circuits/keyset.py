@@ -97,7 +97,7 @@ def specification(parameters: Parameters, security: SecurityBits) -> bytes:
 
 
 _WORDS = {"integerPrecision": 64}
-_MODULUS = {"modulus": {"modulus": {"native": {}}}}
+_MODULUS: dict[str, Any] = {"modulus": {"modulus": {"native": {}}}}
 _BINARY = {"keyType": "binary"}
 
 

@@ -68,7 +68,7 @@ def _pointers(library: str, target: int) -> Iterator[int]:
         span, allowed, *_ = line.split()
         if library in line and allowed in ("r--p", "rw-p"):
             start, end = (int(address, 16) for address in span.split("-"))
-            words = np.frombuffer((ctypes.c_char * (end - start)).from_address(start), dtype=np.uint64)
+            words = np.frombuffer(memoryview((ctypes.c_char * (end - start)).from_address(start)), dtype=np.uint64)
             yield from (start + words.itemsize * int(place) for place in np.flatnonzero(words == target))
 
 

@@ -26,6 +26,7 @@ class FakeChild:
     def __init__(self, material: EpochMaterial, *, read_again: ReadAgain, keys_directory: Path, threads: int | None) -> None:
         self.running = False
         self.read_again = read_again
+        self.unconfined: list[str] = []
 
     @property
     def child_pid(self) -> int | None:
