@@ -4,11 +4,13 @@
     circuits_child.py evaluate FOLDER
     circuits_child.py evaluate-thin FOLDER
 
-CIRCUITS is a list of the arguments of CircuitSpec, in JSON. An evaluation prints the digest of each circuit's result.
+CIRCUITS is a list of the arguments of CircuitSpec, in JSON. With 0 DEALERS this process makes the keys, because compiling many
+circuits can outlast a ceremony's deadline. An evaluation prints the digest of each circuit's result.
 """
 
 import asyncio
 import contextlib
+import dataclasses
 import hashlib
 import importlib
 import inspect
@@ -22,6 +24,8 @@ import numpy as np
 
 from veil.fhe import frames
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.encoding import default_encoding
+from veil.fhe.material import EpochMaterial
 from veil.identity import Identity
 
 HEAD_BYTES = 256
@@ -50,6 +54,12 @@ async def deal(folder: Path, parameters: str, dealers: int, circuits: tuple[Circ
 
         joint = await deal_jointly(1, circuits=circuits, dealers=dealers, parameters=parameters)
         result = ceremony.CeremonyResult(joint.material, (b"1", b"2", b"3"))
+    elif dealers == 0:
+        from veil.fhe.keys.ceremony_child import hold
+
+        made, *_ = hold(module("fhe.keys.ceremony_plan").make_plan(1, 3, 2, circuits, parameters), default_encoding())
+        material = dataclasses.replace(EpochMaterial.from_bytes(made), classes=(bytes(32),))
+        result = ceremony.CeremonyResult(material, (b"1", b"2", b"3"))
     else:
         members = {"members": 3} if "members" in inspect.signature(ceremony.hold_ceremony).parameters else {"committee": peers}
         result = await ceremony.hold_ceremony(1, **members, threshold=2, circuits=circuits, parameters=parameters)

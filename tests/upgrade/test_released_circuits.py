@@ -21,7 +21,7 @@ from veil.errors import ConfigInvalid
 from veil.fhe.circuits.spec import CANDIDATES_MAX, CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of
 from veil.wire.nodes import NO_ARCHIVE
 
-pytestmark = [pytest.mark.fhe, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.fhe, pytest.mark.timeout(1800)]
 
 COMPILED = list(RELEASES)[: list(RELEASES).index("0.7.0") + 1]
 """Epochs of these releases bring compiled circuits."""
@@ -94,4 +94,4 @@ EPOCHS = -(-len(EVERY) // (CIRCUITS_MAX - 1))
 def test_every_circuit_gives_the_bytes_of_the_compiled_one(parameters: str, part: int, tmp_path: Path) -> None:
     """The compiler chose signs and widths by samples, so it could have chosen others for some size."""
     circuits = EVERY[part * (CIRCUITS_MAX - 1) :][: CIRCUITS_MAX - 1]
-    compare(COMPILED[-1], tmp_path, "evaluate-thin", parameters, 1, [FIRST, *circuits])
+    compare(COMPILED[-1], tmp_path, "evaluate-thin", parameters, 0, [FIRST, *circuits])
