@@ -241,7 +241,7 @@ async def test_data_outlives_its_instance_and_goes_a_week_after_its_workload(rig
     await eventually("its end", lambda: second.key in rig.gone)
     await rig.agent.keep_claims(NOTHING)
     assert await marks() == [True]
-    await rig.agent.keep_claims(KeptData(homes=frozenset({home_name(first.key.object_id, first.uid)})))
+    await rig.agent.keep_claims(KeptData(homes=frozenset({home_name(first.key.object_id, first.uid, "")})))
     assert await marks() == [False]
     now_s = SystemClock().now_s()
     for later_s, left in ((0, [True]), (KEPT_S - 10, [True]), (KEPT_S, [])):

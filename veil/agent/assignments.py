@@ -118,7 +118,7 @@ class Plans:
             node=self._node,
             log_paths=self._log_paths,
             volumes_home=self._volumes.home(instance),
-            claims_home=self._volumes.claims(desired.key.object_id, desired.uid),
+            claims_home=self._volumes.claims(desired.key.object_id, desired.uid, desired.line),
             network_home=self._networks.home(instance) if self._networks is not None else None,
             network_by_runtime=self._networks is not None and self._networks.by_runtime,
             classes=self._classes,

@@ -1,30 +1,44 @@
 """Fetches the parts of a workload that are not on the chain by its envelope's digests, and opens them where this node may."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
+from veil.store.projection import Projection
+from veil.store.rows import DeletedRow
 from veil.types import Digest, ObjectId, PeerId, Secret
 from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart
+from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart, read_envelope
 from veil.wire.sealed import home_key, open_part, part_of
 
 FETCH_TIMEOUT_S = 5.0
 CACHE_MAX = 4096
 
 
-class Contents:
-    """Fetches bodies and sealed parts, verified by digest; opened parts are kept in memory only."""
+class _Named(NamedTuple):
+    """Names a sealed part as one object has it in one life of its namespace."""
 
-    def __init__(self, mesh: Mesh, identity: Identity) -> None:
+    object_id: ObjectId
+    life: bytes
+    digest: Digest
+
+
+class Contents:
+    """Fetches bodies and sealed parts, verified by digest; opened parts are kept in memory only.
+
+    What it has opened or was lent counts only for that life of the namespace.
+    """
+
+    def __init__(self, mesh: Mesh, identity: Identity, projection: Projection) -> None:
         self._mesh = mesh
         self._identity = identity
+        self._projection = projection
         self._bodies: dict[Digest, Body] = {}
-        self._parts: dict[tuple[ObjectId, Digest], bytes | None] = {}
-        self._keys: dict[tuple[ObjectId, Digest], Secret | None] = {}
-        self._lent: dict[Digest, Secret] = {}
+        self._parts: dict[_Named, bytes | None] = {}
+        self._keys: dict[_Named, Secret | None] = {}
+        self._lent: dict[Digest, tuple[bytes, Secret]] = {}
         self.lendings = 0
         """How often :meth:`lend` changed what can be opened."""
 
@@ -63,13 +77,24 @@ class Contents:
         opened = await self._opened(envelope, Digest(envelope.template))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
+    async def left_behind(self, deleted: DeletedRow) -> Body | None:
+        """Returns what :meth:`template` does, also of an object that the same owner deleted in the namespace's life before."""
+        envelope, life = read_envelope(deleted.envelope), self._projection.life(deleted.object_id)
+        if not deleted.namespace_owner or life.before is None:
+            return await self.template(envelope)
+        part = await self._sealed(envelope, Digest(envelope.template))
+        try:
+            return decode(open_part(part, home_key(part, self._identity, life.before)), Body, max_bytes=BODY_MAX_BYTES)
+        except (Forbidden, Untrusted):
+            return None
+
     async def key(self, envelope: Envelope, digest: Digest) -> Secret | None:
         """Returns the key to an object's sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
-        named = envelope.object_id, digest
+        named = self._named(envelope, digest)
         if named not in self._keys:
             part = await self._sealed(envelope, digest)
             try:
-                self._keys[named] = home_key(part, self._identity)
+                self._keys[named] = home_key(part, self._identity, named.life)
             except Forbidden:
                 self._keys[named] = None
             _bound(self._keys)
@@ -79,23 +104,31 @@ class Contents:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
         return frozenset(PeerId(home) for home, _ in (await self._sealed(envelope, digest)).homes)
 
-    def lend(self, keys: Mapping[Digest, Secret], *, instead_of: Iterable[Digest]) -> None:
-        """Opens these sealed parts with ``keys``, which home nodes gave away, and stops opening those in ``instead_of``."""
+    def lend(self, keys: Mapping[Digest, Secret], *, life: bytes, instead_of: Iterable[Digest]) -> None:
+        """Opens these sealed parts with ``keys``, which home nodes gave away in ``life``, and no longer ``instead_of``."""
         changed = {*instead_of, *keys}
-        self._parts = {named: opened for named, opened in self._parts.items() if named[1] not in changed}
-        self._lent = {digest: key for digest, key in self._lent.items() if digest not in changed} | dict(keys)
+        self._parts = {named: opened for named, opened in self._parts.items() if named.digest not in changed}
+        self._lent = {digest: lent for digest, lent in self._lent.items() if digest not in changed}
+        self._lent |= {digest: (life, key) for digest, key in keys.items()}
         self.lendings += 1
 
     def is_lent(self, envelope: Envelope) -> bool:
         """True if a home node lent this node a key to one of the envelope's sealed parts."""
-        return bool({envelope.resources, envelope.template} & self._lent.keys())
+        return any(self._lent_key(self._named(envelope, Digest(one))) for one in (envelope.resources, envelope.template))
+
+    def _named(self, envelope: Envelope, digest: Digest) -> _Named:
+        return _Named(envelope.object_id, self._projection.life(envelope.object_id).name, digest)
+
+    def _lent_key(self, named: _Named) -> Secret | None:
+        life, key = self._lent.get(named.digest, (None, None))
+        return key if life == named.life else None
 
     async def _opened(self, envelope: Envelope, digest: Digest) -> bytes | None:
         if not digest:
             return None
-        named = envelope.object_id, digest
+        named = self._named(envelope, digest)
         if named not in self._parts:
-            key = self._lent.get(digest) or await self.key(envelope, digest)
+            key = self._lent_key(named) or await self.key(envelope, digest)
             opened = None if key is None else open_part(await self._sealed(envelope, digest), key)
             self._parts[named] = opened
             _bound(self._parts)

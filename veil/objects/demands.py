@@ -211,6 +211,7 @@ class Demands:
             envelope=envelope,
             resources=await self._part(envelope, envelope.resources),
             template=await self._part(envelope, envelope.template) if envelope.template else None,
+            life=self._projection.life(row.object_id).name,
         )
         acting = self._acting.among(parts.homes)
         if acting == self._identity.peer_id:

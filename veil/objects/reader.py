@@ -37,7 +37,7 @@ from veil.wire.codec import Message, decode
 from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.images import EVERY_IMAGE, ImageList
 from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import KINDS, Body, Envelope, Resources
+from veil.wire.objects import KINDS, Body, Envelope, Resources, object_id
 from veil.wire.placement.rounds import LeafBatch
 
 log = logging.getLogger(__name__)
@@ -98,6 +98,9 @@ class ChainReader:
         self._look_again_s = 0.0
         self.incomplete = 0
         """How many objects lack a part that could not be fetched yet."""
+        self._lives_as_of = -1
+        self._forget_earlier_lives()
+        projection.subscribe(self._forget_earlier_lives)
 
     async def sync(self) -> None:
         """Makes every served object but Placements what the chain says. Raises MeshUnavailable, at the end, while parts are
@@ -132,6 +135,21 @@ class ChainReader:
         """Returns how many objects of each kind there are."""
         return [self._store.count(kind) for kind in ANCHORED_KINDS]
 
+    def _forget_earlier_lives(self) -> None:
+        """Removes what was opened in a namespace whose name is another's now. It cannot wait: the new owner may read at once."""
+        if self._lives_as_of != self._projection.revision:
+            self._lives_as_of = self._projection.revision
+            for metadata in (one["metadata"] for one in self._store.list("Namespace")):
+                if metadata.get("generation", 0) < self._projection.life(object_id(metadata["name"], "")).generation:
+                    self._forget_namespace(metadata["name"])
+
+    def _forget_namespace(self, name: str) -> None:
+        with self._store.batch():
+            for kind in (*ANCHORED_KINDS, revisions.KIND, "Event"):
+                for obj in self._store.list(kind, name):
+                    self._store.delete(kind, name, obj["metadata"]["name"])
+            self._store.delete("Namespace", "", name)
+
     def _remove_foreign(self) -> None:
         """Removes objects that the chain does not have (any more)."""
         rows = self._rows()
@@ -143,6 +161,8 @@ class ChainReader:
                     self._store.delete(kind, *key)
                     if kind == "Workload":
                         revisions.forget(self._store, *key)
+                    elif kind == "Namespace":
+                        self._forget_namespace(key[1])
         for digest in self._projection.annexes.keys() - {envelope.annex for _, envelope in rows}:
             del self._projection.annexes[digest]
         known = {row.object_id for row, _ in rows}

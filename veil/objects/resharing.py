@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from veil.identity import Identity
-from veil.objects.sealing import EpochKeys, encrypt_demand, seal_piece, share_key
+from veil.objects.sealing import EpochKeys, Homes, encrypt_demand, seal_piece, share_key
 from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
@@ -27,6 +27,8 @@ class SealedParts:
     envelope: Envelope
     resources: SealedPart
     template: SealedPart | None
+    life: bytes
+    """The name of its namespace's life."""
 
     @property
     def homes(self) -> tuple[PeerId, ...]:
@@ -55,14 +57,14 @@ async def by_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> Fo
 
     Raises Forbidden when this node is no home node of the workload, LimitExceeded for figures that do not fit the epoch.
     """
-    key = home_key(parts.resources, identity)
+    key = home_key(parts.resources, identity, parts.life)
     opened = decode(open_part(parts.resources, key), Resources)
     demand = await encrypt_demand(opened, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
     def shared(part: SealedPart | None) -> bytes:
         if part is None or part.epoch == keys.epoch:
             return b""
-        return encode(share_key(part, home_key(part, identity), keys))
+        return encode(share_key(part, home_key(part, identity, parts.life), keys, parts.life))
 
     return ForEpoch(demand=demand, resources=shared(parts.resources), template=shared(parts.template))
 
@@ -76,7 +78,7 @@ async def by_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> Fo
     demand = await encrypt_demand(figures, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
     def sealed(piece: Piece, plaintext: bytes, key: Secret) -> bytes:
-        return encode(seal_piece(plaintext, piece, parts.object_id, keys, parts.homes, key))
+        return encode(seal_piece(plaintext, piece, parts.object_id, keys, Homes(parts.homes, parts.life), key))
 
     template = parts.template is not None and parts.template.epoch != keys.epoch
     return ForEpoch(

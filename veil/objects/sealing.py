@@ -22,7 +22,7 @@ from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.forms import write_resources
 from veil.wire.objects import BODY_MAX_BYTES, Body, Demand, Resources, SealedPart
-from veil.wire.sealed import PAD_BYTES, make_part, name_of, new_content_key
+from veil.wire.sealed import PAD_BYTES, make_part, new_content_key, share_label
 
 log = logging.getLogger(__name__)
 
@@ -42,6 +42,14 @@ class EpochKeys:
     """This node's own pads, with which a demand is made where the epoch asks for that."""
     names_shares: bool = False
     """True if each share begins with its part's name, which members of releases before 0.5.0 cannot read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Homes:
+    """Says to which home nodes a part is sealed, and in which life of their namespace (:mod:`veil.wire.sealed`)."""
+
+    peers: Sequence[PeerId]
+    life: bytes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,7 +76,7 @@ class Sealed:
 
 
 async def seal_parts(
-    parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None, *, extensible: bool = False
+    parts: ObjectParts, keys: EpochKeys, homes: Homes, objects: Objects | None = None, *, extensible: bool = False
 ) -> Sealed:
     """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
@@ -105,7 +113,7 @@ def seal_piece(
     piece: Literal["resources", "template"],
     of: ObjectId,
     keys: EpochKeys,
-    homes: Sequence[PeerId],
+    homes: Homes,
     key: Secret,
 ) -> SealedPart:
     """Seals ``plaintext`` under its own content ``key``: a share for each committee member, the whole key for each home node."""
@@ -116,20 +124,21 @@ def seal_piece(
         object_id=of,
         epoch=keys.epoch,
         threshold=keys.threshold,
-        shares=_shares(key, name_of(of, piece), keys),
-        homes=homes,
+        shares=_shares(key, of, piece, homes.life, keys),
+        homes=homes.peers,
+        life=homes.life,
     )
 
 
-def share_key(part: SealedPart, key: Secret, keys: EpochKeys) -> SealedPart:
+def share_key(part: SealedPart, key: Secret, keys: EpochKeys, life: bytes = b"") -> SealedPart:
     """Returns ``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
-    shares = _shares(key, name_of(part.object_id, part.piece), keys)
+    shares = _shares(key, part.object_id, part.piece, life, keys)
     return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(shares))
 
 
-def _shares(key: Secret, name: bytes, keys: EpochKeys) -> list[bytes]:
+def _shares(key: Secret, of: bytes, piece: str, life: bytes, keys: EpochKeys) -> list[bytes]:
     shares = split_secret(key.reveal(), len(keys.committee), keys.threshold)
-    before = name if keys.names_shares else b""
+    before = share_label(of, piece, life, always=keys.names_shares)
     return [seal(member, before + share) for member, share in zip(keys.committee, shares, strict=True)]
 
 
@@ -145,7 +154,7 @@ class ForHomes:
         return [self.spec, *([self.record] if self.record is not None else [])]
 
 
-def seal_for_homes(parts: ObjectParts, homes: Sequence[PeerId]) -> ForHomes:
+def seal_for_homes(parts: ObjectParts, homes: Homes) -> ForHomes:
     """Seals the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
     assert parts.template is not None
     spec = _to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)
@@ -153,15 +162,16 @@ def seal_for_homes(parts: ObjectParts, homes: Sequence[PeerId]) -> ForHomes:
     return ForHomes(spec=spec, record=record)
 
 
-def _to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId, homes: Sequence[PeerId]) -> bytes:
+def _to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId, homes: Homes) -> bytes:
     plaintext = encode(body)
     if len(plaintext) > SEALED_BODY_MAX_BYTES:
         raise LimitExceeded(
             f"{len(plaintext)} bytes have to be sealed, SEALED_BODY_MAX_BYTES is {SEALED_BODY_MAX_BYTES}",
             hint="split it: several GitSources, each with a path of its own, or several ConfigMaps or Secrets",
         )
+    key = new_content_key()
     return encode(
-        make_part(plaintext, new_content_key(), piece=piece, object_id=of, epoch=0, threshold=1, shares=(), homes=homes)
+        make_part(plaintext, key, piece=piece, object_id=of, epoch=0, threshold=1, shares=(), homes=homes.peers, life=homes.life)
     )
 
 

@@ -9,7 +9,7 @@ demand: scaling needs no new ciphertext and no key.
 import asyncio
 import logging
 import uuid
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
 from msgspec import structs
@@ -41,7 +41,7 @@ from veil.objects.enveloping import Enveloping
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
-from veil.objects.sealing import EpochKeys, ForHomes, Sealed, seal_for_homes, seal_parts
+from veil.objects.sealing import EpochKeys, ForHomes, Homes, Sealed, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
 from veil.store.objects import ObjectStore
@@ -140,9 +140,10 @@ class ChainWriter:
             self._announcing.tell(parts.object_id)
             homes = self._homes(parts.namespace)
             self.copies.receivers(homes)  # there are some, or nothing is begun
-            sealed = await self._seal(wanted, live, before, homes)
+            readers = Homes(homes, self._projection.life(parts.object_id).name)
+            sealed = await self._seal(wanted, live, before, readers)
             body = _encode_body(parts.body)
-            private = seal_for_homes(parts, homes) if parts.kind in HOMES_KINDS else None
+            private = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
             secret = sealed or private
             envelope = self._envelope(parts, before, secret, body)
             if outcome and row:
@@ -312,7 +313,7 @@ class ChainWriter:
             )
         return row, envelope
 
-    async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Sequence[PeerId]) -> Sealed | None:
+    async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Homes) -> Sealed | None:
         """Returns the secret parts sealed anew; None when there are none, or those of before still hold."""
         if wanted.parts.resources is None:
             return None

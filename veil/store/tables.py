@@ -56,7 +56,8 @@ EPOCHS = Table("epochs", ("epoch", "digest", "active"), 1)
 POLICY = Table("policy", ("one", "policy"), 1)
 LOG = Table("log", ("shard", "sequence", "root", "count", "data", "sender", "block", "term"), 2)
 ENDED = Table("ended", ("kind", "object_id", "generation"), 2)
-"""The last generations of objects that were deleted, where the cluster has or had a channel."""
+"""The last generations of objects that were deleted, where the cluster has or had a channel; of workloads also where lives are
+marked."""
 
 BEGUN = Table("begun", ("kind", "id", "at_s"), 2)
 """When objects and nodes (kind 0, by peer) came to the registry, by their blocks' time. Not of all: some endpoints tell none.
@@ -65,10 +66,16 @@ BEGUN = Table("begun", ("kind", "id", "at_s"), 2)
 DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_owner"), 2)
 """For each name, the last envelope of the last deleted object that left data behind."""
 
+LIVES = Table("lives", ("namespace", "name", "generation", "line", "before"), 1)
+"""The present lives of namespaces that took a deleted one's name (:mod:`veil.store.lives`)."""
+
+OUTLIVED = Table("outlived", ("object_id", "generation"), 1)
+"""The last generations that workloads had in the earlier lives of their namespaces."""
+
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
-_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED)
+_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES, OUTLIVED)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
 TABLES = {table.name: table for table in _ALL}
 

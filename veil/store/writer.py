@@ -10,6 +10,7 @@ import msgspec
 
 from veil.errors import HeadMismatch
 from veil.store.envelopes import leaves_data_behind
+from veil.store.lives import marks_lives, note_creation, note_policy
 from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow
 from veil.store.tables import (
     BEGUN,
@@ -181,6 +182,8 @@ class Writer:
         self._tables.write(OBJECTS, values, block=self._block, new=new)
         if new:
             self._begins(row.kind, row.object_id)
+        if new and row.kind == KINDS["Namespace"]:
+            note_creation(self._tables, row, self._block)
 
     def _begins(self, kind: int, id: bytes) -> None:
         if self._time_s:
@@ -188,7 +191,8 @@ class Writer:
 
     def delete_object(self, kind: int, object_id: ObjectId) -> None:
         before = self._objects.pop((kind, object_id), None)
-        if before is not None and self._tables.read(ENDED, *CHANNEL_KNOWN) is not None:
+        may_be_outlived = kind == KINDS["Workload"] and marks_lives(self._tables)
+        if before is not None and (may_be_outlived or self._tables.read(ENDED, *CHANNEL_KNOWN) is not None):
             self._tables.write(ENDED, (kind, object_id, before.generation), block=self._block)
         self._tables.erase(OBJECTS, kind, object_id, block=self._block)
         self._tables.erase(BEGUN, kind, object_id, block=self._block)
@@ -276,6 +280,7 @@ class Writer:
     def put_policy(self, policy: bytes) -> None:
         self._tables.write(POLICY, (1, policy), block=self._block)
         self._hourly = None
+        note_policy(self._tables, policy, self._block)
         if names_channel(policy):
             self._tables.write(ENDED, (*CHANNEL_KNOWN, 0), block=self._block)
 

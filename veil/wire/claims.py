@@ -49,10 +49,9 @@ class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
     def owner_id(self) -> ObjectId:
         return object_id(self.namespace, self.owner)
 
-    @property
-    def path(self) -> str:
-        """Returns the path below a node's directory of claims."""
-        return f"{home_name(self.owner_id, self.uid.hex())}/{f'{self.volume}-{self.replica}' if self.volume else 'data'}"
+    def path(self, line: str) -> str:
+        """Returns the path below a node's directory of claims. ``line``: see :func:`home_name`."""
+        return f"{home_name(self.owner_id, self.uid.hex(), line)}/{f'{self.volume}-{self.replica}' if self.volume else 'data'}"
 
 
 def claim_name(volume: str, workload: str, replica: int) -> str:
@@ -60,9 +59,13 @@ def claim_name(volume: str, workload: str, replica: int) -> str:
     return f"{volume}-{workload}-{replica}"
 
 
-def home_name(owner: ObjectId, uid: str) -> str:
-    """Returns the name of the folder with all directories that were made for one claim or StatefulSet."""
-    return f"{owner.hex()}.{uid}"
+def home_name(owner: ObjectId, uid: str, line: str) -> str:
+    """Returns the name of the folder with all directories that were made for one claim or StatefulSet.
+
+    An envelope's writer chooses ``uid``. The node takes ``line`` from the namespace's life (:mod:`veil.store.lives`), so a later
+    owner of the namespace's name cannot name an earlier one's folder.
+    """
+    return f"{owner.hex()}.{uid}{line}"
 
 
 def address_at(namespace: str, claim: str, origin: ClaimOrigin) -> ClaimAddress:

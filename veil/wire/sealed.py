@@ -5,6 +5,9 @@ Shares of the key are made by the caller (Shamir) and come in already sealed to 
 
 Any member can fetch a part, copy what is sealed in it into an object of its own, and ask for that object's key. So the box and
 each share name the object and the piece that they were made for, where only who knows the key can change that.
+
+A deleted namespace's name is free for any account. So in a later life (:mod:`veil.store.lives`) each sealed key and share begins
+with the name of that life, and its holder gives out no other. ``life`` is that name, and empty for a life without one.
 """
 
 from collections.abc import Sequence
@@ -35,6 +38,11 @@ NAME_BYTES = 18
 def name_of(object_id: bytes, piece: str) -> bytes:
     """Returns the name of an object's piece."""
     return (NAMED + sha256(NAMED + object_id + piece.encode()))[:NAME_BYTES]
+
+
+def share_label(object_id: bytes, piece: str, life: bytes, *, always: bool) -> bytes:
+    """Returns what a committee member's share begins with. Unless ``always``, that is nothing in a life without a name."""
+    return name_of(object_id, piece) + life if always or life else b""
 
 
 def pad(plaintext: bytes) -> bytes:
@@ -74,6 +82,7 @@ def make_part(
     threshold: int,
     shares: Sequence[bytes],
     homes: Sequence[PeerId],
+    life: bytes = b"",
 ) -> SealedPart:
     """Seals ``plaintext`` under ``key``, and the key to each home node.
 
@@ -87,7 +96,7 @@ def make_part(
         threshold=threshold,
         box=bytes(SecretBox(key.reveal()).encrypt(pad(plaintext), nonce)),
         shares=tuple(shares),
-        homes=tuple((home, seal(home, key.reveal())) for home in homes),
+        homes=tuple((home, seal(home, life + key.reveal())) for home in homes),
     )
 
 
@@ -101,14 +110,18 @@ def open_part(part: SealedPart, key: Secret) -> bytes:
         raise Untrusted(f"the sealed {part.piece} part does not open with this key") from error
 
 
-def home_key(part: SealedPart, identity: Identity) -> Secret:
+def home_key(part: SealedPart, identity: Identity, life: bytes) -> Secret:
     """Returns the content key as a home node has it. Raises Forbidden when this node is no home of the part.
 
-    Raises Untrusted unless that key opens the part: a home node passes it on, and anything else sealed to it could stand there.
+    Raises Untrusted unless that key was sealed in ``life`` and opens the part: a home node passes it on, and anything else sealed
+    to it could stand there.
     """
     for home, sealed in part.homes:
         if home == identity.peer_id:
-            key = Secret(identity.open(sealed))
+            opened = identity.open(sealed)
+            if opened[: -SecretBox.KEY_SIZE] != life:
+                raise Untrusted(f"the {part.piece} part was sealed in another namespace of this name")
+            key = Secret(opened.removeprefix(life))
             open_part(part, key)
             return key
     raise Forbidden("this node is not a home node of the object", hint="ask a node of the owner's organisation")

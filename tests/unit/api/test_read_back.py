@@ -50,7 +50,7 @@ class HomeNode:
     async def read(self, obj: Obj) -> Obj:
         """Returns the object once the node has put it together from the chain."""
         node = self.world.first
-        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
         resource = resource_of(obj)
         return await self.client.get(resource, obj["metadata"]["name"], "default" if resource.namespaced else "")
 
@@ -162,7 +162,7 @@ async def test_a_limit_can_be_lowered_to_the_request_and_the_limit_is_reserved(h
     )
     assert resources_of(await home.read(a_deployment({}))) == [BURSTING | {"limits": {"cpu": "100m", "memory": "64Mi"}}]
     node = home.world.first
-    sealed = await Contents(node.mesh, node.identity).resources(envelope_of(node))
+    sealed = await Contents(node.mesh, node.identity, node.projection).resources(envelope_of(node))
     assert sealed is not None
     assert sealed.containers == {"main": ContainerResources(cpu_milli=100, memory_bytes=64 << 20)}
 

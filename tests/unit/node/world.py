@@ -55,7 +55,7 @@ class World:
         self.store = ObjectStore(None, reserve_rv=lambda count: next(counter))
         self.mesh: FakeMesh = self.network.mesh(self.identity.peer_id)
         self.far: FakeMesh = self.network.mesh(self.other.peer_id)
-        self.contents = Contents(self.mesh, self.identity)
+        self.contents = Contents(self.mesh, self.identity, self.projection)
         self.reader = ChainReader(self.store, self.projection, self.contents, self.mesh)
         self.view = NodeView(self.projection, lambda: None)
         self.reports = InstanceReports(self.store, self.projection, LoopClock())

@@ -39,7 +39,7 @@ def published(epoch: int, committee: tuple[bytes, ...]) -> KeyEpoch:
 async def test_dealers_are_shown_only_with_their_signatures() -> None:
     async with cluster() as world:
         node, dealers = world.first, in_order()
-        reader = ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh)
+        reader = ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh)
         for number, signers in ((2, dealers), (3, dealers[::-1])):
             epoch, _ = signed(drafted([node.identity.peer_id], dealers, number=number), signers, node.projection.cluster)
             await node.chain.publish_epoch(Epoch(number), await node.mesh.put(encode(epoch)), FAKE_PARTS)
@@ -52,7 +52,7 @@ async def test_dealers_are_shown_only_with_their_signatures() -> None:
 async def test_they_follow_the_registry() -> None:
     async with cluster() as world:
         node = world.first
-        reader = ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh)
+        reader = ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh)
 
         async def seen(kind: str) -> dict[str, Obj]:
             await world.settle()

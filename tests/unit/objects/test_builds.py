@@ -39,7 +39,7 @@ async def image(world: World) -> str:
     envelope = envelope_of(world.first)
     if envelope.template:
         part = decode(await world.first.mesh.get(Digest(envelope.template)), SealedPart)
-        body = decode(open_part(part, home_key(part, world.first.identity)), Body)
+        body = decode(open_part(part, home_key(part, world.first.identity, b"")), Body)
     else:
         body = decode(await world.first.mesh.get(Digest(envelope.body)), Body)
     return str(by_digest(body.spec["template"], body.spec["images"])["containers"][0]["image"])

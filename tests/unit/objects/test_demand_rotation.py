@@ -108,7 +108,7 @@ async def test_a_home_node_shares_the_parts_with_the_next_committee(
     part = decode(blob(world, named.shared_resources), SealedPart)
     first = decode(blob(world, found.envelope.resources), SealedPart)
     assert (part.epoch, part.threshold, part.box, part.homes) == (NEXT, 3, first.box, first.homes)
-    plain = open_part(first, home_key(first, world.first.identity))
+    plain = open_part(first, home_key(first, world.first.identity, b""))
     assert opened_by(committee, part, (1, 2, 4)) == plain
     assert decode(plain, Resources).containers
     demand = decode(blob(world, named.demand), Demand)
@@ -165,7 +165,7 @@ def binding(world: Any, *, generation: int = 1) -> Binding:
         replica=0,
         state="bound",
         bound=b"bound",
-        resources=open_part(part, home_key(part, world.first.identity)),
+        resources=open_part(part, home_key(part, world.first.identity, b"")),
         template=template,
         expires_s=1,
         workload="hello",
@@ -191,7 +191,7 @@ async def test_with_no_home_node_alive_a_winner_acts(
     there = anchored_in(second.projection, HELLO, NEXT)
     part = decode(blob(world, there.envelope.resources), SealedPart)
     assert opened_by(committee, part, (1, 3, 4)) == held.resources
-    assert decode(open_part(part, home_key(part, first.identity)), Resources), "the home nodes can read it too"
+    assert decode(open_part(part, home_key(part, first.identity, b"")), Resources), "the home nodes can read it too"
     assert is_repeated(world, NEXT, committee, (1, 3, 4), following)
     row = second.projection.object(KINDS["Demand"], demand_id(HELLO, NEXT))
     assert await third.writer.demands.complete([following], (held,)) == 0

@@ -72,7 +72,7 @@ async def test_work_that_has_ended_is_recorded_and_deleted_in_time(world: Any) -
     assert (after.resources, after.body, template_generation(world)) == (before.resources, before.body, 1)
     await world.settle()
     other = world.others[0]
-    await ChainReader(other.store, other.projection, Contents(other.mesh, other.identity), other.mesh).sync()
+    await ChainReader(other.store, other.projection, Contents(other.mesh, other.identity, other.projection), other.mesh).sync()
     seen = other.store.get("Workload", "default", "hello")
     assert (ended(seen), desired_of(seen).is_over) == ((1, 1, "AllSucceeded", AT_S), True)
     node.store.put({**made, "metadata": {**made["metadata"], "generation": 2}, "status": seen["status"]})

@@ -54,7 +54,7 @@ def database(labels: dict[str, str] | None = None, **spec: Any) -> Obj:
 
 
 async def shown_by(node: Node) -> Obj:
-    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
     return node.store.get("Workload", "default", "hello")
 
 

@@ -56,7 +56,7 @@ async def changed(world: World, live: Obj, new: Obj) -> Obj:
     await node.writer.apply(Admitted.of({**new, "spec": valid(new).spec, "status": live.get("status", {})}), live)
     await world.settle()
     node.store.delete("Workload", "default", "hello")
-    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
     return node.store.get("Workload", "default", "hello")
 
 
@@ -149,5 +149,5 @@ async def test_a_claim_that_is_made_again_changes_no_finished_work(world: World,
     node.store.put(await node.writer.apply(valid(CLAIM), None))
     blocks = len(world.ledger.blocks)
     given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store, "acting": node.acting}
-    await Resealing(**given, contents=Contents(node.mesh, node.identity), apply=node.writer.apply).sync()
+    await Resealing(**given, contents=Contents(node.mesh, node.identity, node.projection), apply=node.writer.apply).sync()
     assert len(world.ledger.blocks) == blocks

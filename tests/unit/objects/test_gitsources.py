@@ -46,7 +46,7 @@ async def homes(world: World, *nodes: Node) -> None:
 
 async def seen(world: World, node: Node) -> Obj:
     await world.settle()
-    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
     return node.store.get("GitSource", "default", "shop")
 
 
@@ -107,7 +107,7 @@ async def test_a_new_home_node_can_read_it_once_another_has_sealed_it_anew(world
     for _ in range(2):
         for node in world.nodes:
             await seen(world, node)
-            contents = Contents(node.mesh, node.identity)
+            contents = Contents(node.mesh, node.identity, node.projection)
             await Resealing(
                 mesh=node.mesh,
                 projection=node.projection,
@@ -124,7 +124,7 @@ async def test_a_new_home_node_can_read_it_once_another_has_sealed_it_anew(world
 async def test_an_autoscaler_is_sealed_anew_by_a_home_node_that_knows_the_kind(world: World) -> None:
     async def shown(node: Node) -> Obj:
         await world.settle()
-        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
         return node.store.get("HorizontalPodAutoscaler", "default", "shop")
 
     spec = {"scaleTargetRef": {"kind": "Workload", "name": "web"}, "maxReplicas": 3}
@@ -137,7 +137,7 @@ async def test_an_autoscaler_is_sealed_anew_by_a_home_node_that_knows_the_kind(w
         mesh=node.mesh,
         projection=node.projection,
         store=node.store,
-        contents=Contents(node.mesh, node.identity),
+        contents=Contents(node.mesh, node.identity, node.projection),
         acting=node.acting,
         apply=node.writer.apply,
     ).sync()
@@ -150,7 +150,7 @@ async def test_a_deleted_source_is_gone(world: World) -> None:
     await world.first.writer.delete(json.loads(json.dumps(made)))
     await world.settle()
     node = world.nodes[1]
-    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+    await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
     assert node.store.find("GitSource", "default", "shop") is None
 
 
@@ -169,7 +169,7 @@ async def test_a_source_with_the_policy_delete_stays_until_its_finalizer_is_gone
     await home.writer.release(await seen(world, home))
     await world.settle()
     for node in world.nodes:
-        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity), node.mesh).sync()
+        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
         assert node.store.find("GitSource", "default", "shop") is None
     await home.writer.release(waiting)
 

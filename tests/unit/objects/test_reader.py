@@ -319,7 +319,7 @@ async def test_contents_are_fetched_once_and_opened_at_home_only(world: World) -
     world.network.kill(world.other.peer_id)
     world.mesh.blobs.clear()
     assert await world.contents.resources(envelope) == FIGURES
-    assert await Contents(world.far, world.other).resources(envelope) is None
+    assert await Contents(world.far, world.other, world.projection).resources(envelope) is None
 
 
 async def test_a_content_that_nobody_has_is_a_matter_of_time(world: World) -> None:

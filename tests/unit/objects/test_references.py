@@ -45,7 +45,7 @@ async def apply(world: World, text: str) -> Obj:
 
 
 async def sealed(node: Node) -> Body:
-    found = await Contents(node.mesh, node.identity).template(envelope_of(node))
+    found = await Contents(node.mesh, node.identity, node.projection).template(envelope_of(node))
     assert found is not None
     return found
 
@@ -62,7 +62,7 @@ async def test_contents_travel_with_the_template(world: World) -> None:
 async def test_a_claim_needs_room_where_it_is_first_named(world: World) -> None:
     """And is another one when it is made anew."""
     node = world.first
-    contents = Contents(node.mesh, node.identity)
+    contents = Contents(node.mesh, node.identity, node.projection)
     given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store}
     resealing = Resealing(**given, contents=contents, acting=node.acting, apply=node.writer.apply)
     claim = await apply(world, CLAIM)
@@ -96,7 +96,7 @@ async def test_the_needs_say_that_a_claim_begins_with_an_images_files(world: Wor
     await world.settle()
     await apply(world, CLAIM.replace("spec: {", "spec: {storageClassName: image-files, "))
     await apply(world, FILES)
-    found = await Contents(node.mesh, node.identity).resources(envelope_of(node))
+    found = await Contents(node.mesh, node.identity, node.projection).resources(envelope_of(node))
     assert found is not None
     assert found.needs.features == ("claims", "image-files")
 
@@ -105,7 +105,7 @@ async def test_what_comes_later_is_brought_by_another_template(world: World) -> 
     await apply(world, WEB)
     assert "objects" not in (await sealed(world.first)).spec
     node = world.first
-    contents = Contents(node.mesh, node.identity)
+    contents = Contents(node.mesh, node.identity, node.projection)
     reader = ChainReader(node.store, node.projection, contents, node.mesh)
     given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store}
     resealing = Resealing(**given, contents=contents, acting=node.acting, apply=node.writer.apply)

@@ -109,9 +109,9 @@ async def test_another_member_has_every_content_before_the_chain_names_it(world:
 async def test_the_key_opens_for_the_home_node_and_for_a_threshold_of_the_committee(world: Any) -> None:
     await world.first.writer.apply(valid(a_workload()), None)
     part = blob(world.first, envelope_of(world.first).resources, SealedPart)
-    assert decode(open_part(part, home_key(part, world.first.identity)), Resources).containers["main"].cpu_milli == 250
+    assert decode(open_part(part, home_key(part, world.first.identity, b"")), Resources).containers["main"].cpu_milli == 250
     with pytest.raises(Forbidden):
-        home_key(part, world.others[0].identity)
+        home_key(part, world.others[0].identity, b"")
     shares = {index: node.identity.open(part.shares[index - 1]) for index, node in enumerate(world.nodes, 1)}
     joined = Secret(join_secret({1: shares[1], 3: shares[3]}))
     assert decode(open_part(part, joined), Resources).containers["main"].memory_bytes == 64 << 20
@@ -204,7 +204,7 @@ async def test_a_confidential_template_is_nowhere_in_clear(world: Any) -> None:
     places = [*(p.payload for p in world.network.passed), *(b for n in world.nodes for b in n.mesh.blobs.values())]
     assert not [True for content in places if b"secret.example" in content or b"hush-hush" in content]
     part = blob(world.first, envelope.template, SealedPart)
-    template = decode(open_part(part, home_key(part, world.first.identity)), Body).spec["template"]
+    template = decode(open_part(part, home_key(part, world.first.identity, b"")), Body).spec["template"]
     assert template["containers"][0]["image"] == "secret.example/app"
 
 

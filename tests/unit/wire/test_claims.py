@@ -28,7 +28,7 @@ UID = bytes(range(16))
 )
 def test_the_path_is_that_of_the_releases_before(claim: str, volume_chars: int, owner: str, folder: str) -> None:
     address = address_at("team", claim, (UID, volume_chars))
-    assert (address.claim, address.path) == (claim, f"{object_id('team', owner).hex()}.{UID.hex()}/{folder}")
+    assert (address.claim, address.path("")) == (claim, f"{object_id('team', owner).hex()}.{UID.hex()}/{folder}")
 
 
 def test_only_its_node_reads_a_size_and_its_length_says_nothing() -> None:

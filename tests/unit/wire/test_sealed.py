@@ -48,9 +48,9 @@ def test_it_opens_with_its_key_and_for_its_homes() -> None:
     sealed = part(b"figures", key)
     assert open_part(sealed, key) == b"figures"
     for home in (ALICE, BOB):
-        assert open_part(sealed, home_key(sealed, home)) == b"figures"
+        assert open_part(sealed, home_key(sealed, home, b"")) == b"figures"
     with pytest.raises(Forbidden):
-        home_key(sealed, EVE)
+        home_key(sealed, EVE, b"")
     with pytest.raises(Untrusted):
         open_part(sealed, new_content_key())
     with pytest.raises(Untrusted):
@@ -70,4 +70,4 @@ def test_size_and_content_say_nothing() -> None:
 def test_a_box_with_a_random_nonce_as_earlier_releases_made_it_still_opens() -> None:
     key = new_content_key()
     earlier = msgspec.structs.replace(part(b"", key), box=bytes(SecretBox(key.reveal()).encrypt(pad(b"figures"))))
-    assert open_part(earlier, home_key(earlier, ALICE)) == b"figures"
+    assert open_part(earlier, home_key(earlier, ALICE, b"")) == b"figures"

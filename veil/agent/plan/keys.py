@@ -48,6 +48,8 @@ class DesiredInstance:
     uid: str = ""
     """The workload's uid, in hexadecimal: it names the directories that were made for it. Empty while the chain has not been
     read."""
+    line: str = ""
+    """Ends the names of those directories' folders (:func:`veil.wire.claims.home_name`)."""
     public: bool = False
     own: bool = False
     """True if its namespace belongs to this node's operator, who may have of the machine what others are not given."""

@@ -260,6 +260,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
         found=desired.claims,
         replica=desired.key.replica,
         namespace=desired.namespace,
+        line=desired.line,
         nfs=surroundings.nfs if desired.own else lambda export: None,
     )
     own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)

@@ -115,13 +115,15 @@ def volumes_of(
     found: Mapping[str, ClaimDirectory] | None = None,
     replica: int = 0,
     namespace: str = "",
+    line: str = "",
     nfs: Callable[[str], Path | None] = lambda export: None,
 ) -> dict[str, Volume]:
     """Returns the template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data.
 
     ``nfs`` says where the node has what an NFS server gives, as far as the Instance may have it.
 
-    PersistentVolumeClaims that it names are those of ``namespace``, whatever it says. ``found`` has what the chain says of them.
+    PersistentVolumeClaims that it names are those of ``namespace`` and ``line``, whatever it says. ``found`` has
+    what the chain says of them.
 
     Raises KeyError, TypeError, ValueError, InvalidInput.
     """
@@ -139,7 +141,7 @@ def volumes_of(
         dataset = _dataset_name(what) if kind is VolumeKind.DATASET else ""
         source = home / PARTS / f"{name}.dataset" if dataset else source
         if kind is VolumeKind.CLAIM:
-            source = _named_claim(claims, what, namespace) if "name" in what else claims / f"{name}-{replica}"
+            source = _named_claim(claims, what, namespace, line) if "name" in what else claims / f"{name}-{replica}"
         files = {str(file): str(content).encode() for file, content in (what.get("files") or {}).items()}
         files |= {str(file): base64.b64decode(content) for file, content in (what.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
@@ -181,9 +183,9 @@ def _parts(home: Path, volume: str, paths: Iterable[str]) -> dict[str, Path]:
     return {path: home / PARTS / f"{volume}-{sha256('/'.join(parts_of(path)).encode()).hex()[:16]}" for path in paths}
 
 
-def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str) -> Path:
+def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str, line: str) -> Path:
     """The directory of a PersistentVolumeClaim, beside those of workloads."""
-    return claims.with_name(home_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex)) / "data"
+    return claims.with_name(home_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex, line)) / "data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,9 +247,9 @@ class Volumes:
         """Returns where an Instance's volumes are."""
         return self._root / instance
 
-    def claims(self, object_id: ObjectId, uid: str) -> Path:
+    def claims(self, object_id: ObjectId, uid: str, line: str) -> Path:
         """Returns where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
-        return self._root.with_name(CLAIMS) / home_name(object_id, uid)
+        return self._root.with_name(CLAIMS) / home_name(object_id, uid, line)
 
     def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
         """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for paths of the machine; OSError."""

@@ -58,7 +58,7 @@ class LocalClaims:
         self._desired = desired
 
     def directory(self, claim: ClaimAddress) -> Path:
-        return self._root / claim.path
+        return self._root / claim.path(self._projection.life(claim.owner_id).line)
 
     def _envelope(self, kind: str, namespace: str, name: str) -> Envelope | None:
         row = self._projection.object(KINDS[kind], object_id(namespace, name))

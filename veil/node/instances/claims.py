@@ -69,11 +69,15 @@ def find_claims(binding: Binding, template: Mapping[str, Any], projection: Proje
         row = projection.object(_CLAIM, object_id(binding.namespace, name))
         is_present = claim is not None and claim == _envelope(projection, _CLAIM, binding.namespace, name)
         if claim is not None:
-            found.directories[volume] = ClaimDirectory(address_in(claim).path, node.opened_size(claim.steering.size))
+            found.directories[volume] = ClaimDirectory(_path(claim, projection), node.opened_size(claim.steering.size))
             is_present = is_present and same_place(claim.steering.place(0), node.place) and not claim.steering.restoring
         found.are_here &= is_present
         found.are_ending |= row is not None and row.deleting
     return found
+
+
+def _path(claim: Envelope, projection: Projection) -> str:
+    return address_in(claim).path(projection.life(claim.object_id).line)
 
 
 def _named(projection: Projection, namespace: str, asked: Mapping[str, Any]) -> Envelope | None:
@@ -139,6 +143,7 @@ def kept_data(projection: Projection) -> KeptData:
     """Returns which data the chain wants nodes to keep."""
     workloads, claims = (filter(None, map(envelope_of, projection.objects(kind))) for kind in (KINDS["Workload"], _CLAIM))
     deleted = list(deleted_claims(projection))
-    named = {address_in(one).path for one in claims} | {one.address.path for one in deleted if one.is_held}
-    homes = {home_name(one.object_id, one.uid.hex()) for one in workloads} | {path.partition("/")[0] for path in named}
-    return KeptData(homes=frozenset(homes), expired=frozenset(one.address.path for one in deleted) - named)
+    named = {_path(one, projection) for one in (*claims, *(one.envelope for one in deleted if one.is_held))}
+    homes = {home_name(one.object_id, one.uid.hex(), projection.life(one.object_id).line) for one in workloads}
+    homes |= {path.partition("/")[0] for path in named}
+    return KeptData(homes=frozenset(homes), expired=frozenset(_path(one.envelope, projection) for one in deleted) - named)

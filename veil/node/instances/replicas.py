@@ -128,6 +128,7 @@ def desired_instances(
             spec=template,
             resources=resources,
             uid=envelope.uid.hex() if envelope else "",
+            line=projection.life(binding.object_id).line,
             public=bool(envelope and envelope.body and not envelope.template),
             own=owns(binding.object_id),
             reserved=binding.state == "reserved",
@@ -141,7 +142,7 @@ def desired_instances(
 
 
 def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> bool:
-    if binding.state == "superseded":
+    if binding.state == "superseded" or projection.is_outlived(binding.key):
         return False
     row = projection.object(KINDS["Workload"], binding.object_id)
     return not caught_up or (row is not None and not row.deleting)

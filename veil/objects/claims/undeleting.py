@@ -17,6 +17,7 @@ from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Obj
+from veil.wire.objects import KINDS
 
 
 class Undeleting:
@@ -88,7 +89,8 @@ class Undeleting:
     async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
         envelope = deleted.envelope
         try:
-            sealed = None if live is not None else await self._contents.template(envelope)
+            row = self._projection.deleted()[KINDS[KIND], envelope.object_id]
+            sealed = None if live is not None else await self._contents.left_behind(row)
         except Unavailable:
             sealed = None
         if sealed is None:

@@ -60,7 +60,7 @@ def template_digest(desired: DesiredInstance) -> str:
 
     Another release or setting of the node restarts no pod.
     """
-    home = f"{home_name(desired.key.object_id, desired.uid)}/"
+    home = f"{home_name(desired.key.object_id, desired.uid, desired.line)}/"
     own = [one["name"] for one in desired.spec.get("volumes") or () if "name" not in one.get("claim", {})]
     paths = [found.path for name in own if (found := desired.claims.get(name)) and not found.path.startswith(home)]
     return hashlib.sha256(msgspec.json.encode(dict(desired.spec), order="sorted") + "".join(paths).encode()).hexdigest()[:32]

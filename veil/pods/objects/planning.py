@@ -27,7 +27,7 @@ def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
         log_paths=LogPaths(nowhere),
         volumes_home=nowhere,
         network_home=nowhere,
-        claims_home=Path(home_name(desired.key.object_id, desired.uid)),
+        claims_home=Path(home_name(desired.key.object_id, desired.uid, desired.line)),
     )
     told = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
     plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=told)), surroundings)

@@ -31,7 +31,7 @@ async def test_the_next_replica_of_that_number_finds_what_the_last_one_left(host
     await host.until(lambda: host.running() == {host.id()})
     (mount,) = [mount for mount in host.machine.records[host.id()].spec.mounts if mount.destination == "/data"]
     (mount.source / "rows").write_text("1")
-    assert mount.source == host.log_dir.with_name("claims") / home_name(host.key().object_id, "") / "data-0"
+    assert mount.source == host.log_dir.with_name("claims") / home_name(host.key().object_id, "", "") / "data-0"
     host.want()
     await host.until(lambda: not host.machine.records, 60)
     host.want(db(host, generation=2))
@@ -45,7 +45,7 @@ async def test_its_size_is_a_limit_and_it_stays_when_the_instance_is_evicted(hos
     await host.restart_agent()  # in virtual time
     host.want(db(host))
     await host.until(lambda: host.running() == {host.id()})
-    data = host.log_dir.with_name("claims") / home_name(host.key().object_id, "") / "data-0" / "rows"
+    data = host.log_dir.with_name("claims") / home_name(host.key().object_id, "", "") / "data-0" / "rows"
     data.write_bytes(bytes(2 << 20))
     await host.until(lambda: host.status().reason == "Evicted", 30)
     assert host.status().message == "volume data used more than its size"
@@ -66,7 +66,7 @@ async def test_a_named_claim_is_the_namespaces_own_and_waited_for(host: Any) -> 
     host.want(wanted)
     await host.until(lambda: host.running() == {host.id()})
     (mount,) = [mount for mount in host.machine.records[host.id()].spec.mounts if mount.destination == "/data"]
-    home = home_name(object_id(wanted.namespace, "files"), "0a" * 16)
+    home = home_name(object_id(wanted.namespace, "files"), "0a" * 16, "")
     assert mount.source == host.log_dir.with_name("claims") / home / "data"
     assert host.agent.warnings.claims() == {mount.source}
 

@@ -32,7 +32,7 @@ COPIES: dict[str, Callable[[SealedPart, SealedPart], SealedPart]] = {
 async def test_a_namespace_that_names_anothers_home_node_gets_nothing_of_what_it_copies(copy: str) -> None:
     world = World()
     await world.start()
-    contents, envelope = Contents(world.mesh, world.identity), await world.workload()
+    contents, envelope = Contents(world.mesh, world.identity, world.projection), await world.workload()
     assert await contents.resources(envelope) is not None
     theirs = decode(await world.mesh.get(Digest(envelope.resources)), SealedPart)
     assert theirs.object_id == HELLO

@@ -37,7 +37,7 @@ class Site:
         self.identity = own.identity
         self.mesh = world.network.mesh(self.identity.peer_id)
         self.store = own.store
-        self.contents = Contents(self.mesh, self.identity)
+        self.contents = Contents(self.mesh, self.identity, world.projection)
         self.reader = ChainReader(self.store, world.projection, self.contents, self.mesh)
         self.reports = InstanceReports(self.store, world.projection, LoopClock())
         self.pokes, self.coordinates = 0, False

@@ -74,7 +74,9 @@ async def scene() -> Scene:
     await world.workload()
     await world.namespace(world.identity.peer_id)
     scene = Scene(world)
-    await ChainReader(world.store, world.projection, Contents(scene.home.mesh, world.identity), scene.home.mesh).sync()
+    await ChainReader(
+        world.store, world.projection, Contents(scene.home.mesh, world.identity, world.projection), scene.home.mesh
+    ).sync()
     scene.say(TROUBLE)
     return scene
 

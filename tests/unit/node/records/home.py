@@ -78,7 +78,7 @@ class Home:
     def __init__(self, world: World, node: Node | None = None) -> None:
         self.world, self.node, self.down = world, node or world.first, set[str]()
         node, self.store = self.node, self.node.store
-        contents, projection = Contents(node.mesh, node.identity), node.projection
+        contents, projection = Contents(node.mesh, node.identity, node.projection), node.projection
         self.reader = ChainReader(node.store, projection, contents, node.mesh, LoopClock())
         self.writer = ClaimWriter(
             node.writer, store=node.store, projection=projection, contents=contents, mesh=node.mesh, acting=node.acting
@@ -185,7 +185,7 @@ class Home:
     def mounts(self, bound: Binding, node: int) -> list[str] | None:
         """Returns the directories on which ``node`` starts the replica; None if it waits."""
         desired = self.desired(bound, node)
-        home = Path(home_name(bound.object_id, desired.uid))
+        home = Path(home_name(bound.object_id, desired.uid, desired.line))
         found = volumes_of(desired.spec, Path(), claims=home, found=desired.claims, replica=bound.replica, namespace="default")
         return [str(one.source) for one in found.values()] if desired.has_claims and desired.runs else None
 

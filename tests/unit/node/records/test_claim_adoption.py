@@ -135,7 +135,7 @@ async def test_a_cluster_that_allows_nodes_before_0_4_keeps_the_data_and_names_t
 async def test_a_claim_that_was_made_beforehand_names_the_directory_that_an_older_node_has_used(home: Home) -> None:
     home.runs_release(1, "0.7.0")
     await home.apply(claim("data-db-0"), statefulset())
-    used = own_address(home.store.get("Workload", "default", "db"), "data", 0).path
+    used = own_address(home.store.get("Workload", "default", "db"), "data", 0).path("")
     await home.start("db")
     home.runs_release(1, "0.8.0")
     assert await home.start("db") == [used]

@@ -20,6 +20,7 @@ from veil.objects.canonical import Admitted
 from veil.store.deleted_claims import HELD_S, held_claim
 from veil.types import Address, Obj
 from veil.wire.objects import KINDS, object_id
+from veil.wire.policy import FIRST_HAND_SINCE, GROUPS_SINCE, Release
 
 pytestmark = pytest.mark.looptime
 
@@ -213,7 +214,11 @@ async def test_after_seven_days_the_node_removes_the_data_and_nothing_waits(home
     assert await home.start("db") not in (None, [before])
 
 
-async def test_a_namespace_takes_the_claims_that_veil_made_along_and_its_owner_can_have_them_back(home: Home) -> None:
+@pytest.mark.parametrize("least", [GROUPS_SINCE, FIRST_HAND_SINCE])
+async def test_a_namespace_takes_the_claims_that_veil_made_along_and_its_owner_can_have_them_back(
+    home: Home, least: Release
+) -> None:
+    await home.allow(least)
     await home.apply(statefulset(), claim("files"))
     before = await home.start("db")
     await home.delete("StatefulSet", "db")

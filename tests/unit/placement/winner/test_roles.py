@@ -14,7 +14,7 @@ from tests.unit.placement.simulator.table import NODE, SMALL, Asked, body_of
 from tests.unit.placement.winner.winning_node import KEEP, Winner, bound_winner
 from veil.errors import StorageUnavailable
 from veil.fhe.encoding import default_encoding
-from veil.objects.sealing import EpochKeys, seal_parts
+from veil.objects.sealing import EpochKeys, Homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.placement import reasons
 from veil.placement.effects import AskRenewal, Send
@@ -218,7 +218,7 @@ async def test_the_winner_takes_exactly_what_was_encrypted(table):
     resources = Resources(containers=containers)
     parts = ObjectParts(kind="Workload", namespace="team", name="web", object_id=table.workload.id, resources=resources)
     keys = EpochKeys(epoch=1, committee=tuple(table.peers[:3]), threshold=2, encryptor=Recorder(1))
-    sealed = await seal_parts(parts, keys, homes=())
+    sealed = await seal_parts(parts, keys, Homes((), b""))
     table.workload.resources = sealed.resources_digest
     table.workload.blobs[sealed.resources_digest] = sealed.resources
     table.view.add(*table.workload.rows())

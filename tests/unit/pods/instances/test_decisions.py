@@ -51,7 +51,7 @@ def test_another_template_replaces_the_controller_once_it_may_start() -> None:
 
 def test_another_directory_for_a_replicas_claim_replaces_the_controller() -> None:
     stored = replace(WEB, spec={**WEB.spec, "volumes": [{"name": "data", "claim": {"size": "1Gi"}}]})
-    paths = (f"{home_name(stored.key.object_id, stored.uid)}/data-0", "one/data", "other/data")
+    paths = (f"{home_name(stored.key.object_id, stored.uid, '')}/data-0", "one/data", "other/data")
     adopted, *others = (template_digest(replace(stored, claims={"data": ClaimDirectory(path)})) for path in paths)
     assert adopted == template_digest(stored), "the pods of a release before 0.8.0 go on"
     assert len({adopted, *others}) == len(paths)

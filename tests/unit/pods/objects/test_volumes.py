@@ -46,7 +46,7 @@ def test_a_claim_is_found_by_its_owner_alone() -> None:
 def test_a_claim_has_its_size_its_class_and_the_name_of_its_owner() -> None:
     for objects, size in ((own(), "3Gi"), (named("another"), "2Gi")):
         (claim,) = objects.claims
-        assert claim["metadata"]["annotations"] == {DATA_OF: home_name(object_id("team", "db"), UID)}
+        assert claim["metadata"]["annotations"] == {DATA_OF: home_name(object_id("team", "db"), UID, "")}
         assert (claim["spec"]["storageClassName"], claim["spec"]["resources"]["requests"]["storage"]) == ("shared", size)
 
 

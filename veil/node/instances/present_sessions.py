@@ -1,0 +1,37 @@
+"""Keeps the owner of a namespace out of the replicas that an earlier namespace of its name has left (:mod:`veil.store.lives`).
+
+Such a replica may still be ending, with its Secrets, its data and its log.
+"""
+
+from collections.abc import AsyncIterator, Sequence
+
+from veil.agent.ports import SessionSource
+from veil.errors import NotFound
+from veil.runtime.ports import ExecSession
+from veil.store.projection import Projection
+from veil.types import LogOptions, ReplicaKey
+
+
+class PresentSessions:
+    """Implements :class:`veil.agent.ports.SessionSource` for the replicas of each namespace's present life."""
+
+    def __init__(self, sessions: SessionSource, projection: Projection) -> None:
+        self._sessions = sessions
+        self._projection = projection
+
+    def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
+        return self._sessions.logs(self._present(key), options)
+
+    async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
+        return await self._sessions.open_exec(self._present(key), container, command, tty=tty)
+
+    def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
+        return self._sessions.restart(self._present(key), grace_s=grace_s)
+
+    async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
+        return await self._sessions.open_port(self._present(key), port)
+
+    def _present(self, key: ReplicaKey) -> ReplicaKey:
+        if self._projection.is_outlived(key):
+            raise NotFound("this replica belongs to a deleted namespace of the same name", hint="see `veil get instances`")
+        return key
