@@ -110,6 +110,9 @@ class NodeView:
         envelope = envelope_of(row) if row is not None else None
         return (envelope.namespace, envelope.name) if envelope is not None else ("", "")
 
+    def life(self, object_id: ObjectId) -> bytes:
+        return self._projection.life(object_id).name
+
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         return self._named_homes(object_id) or ()
 

@@ -70,7 +70,7 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     reports = InstanceReports(store, projection, base.clock, shows=viewpoint.shows, settings=PRESETS[settings.preset])
     events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
     chain.on_sent = events.sent
-    contents = Contents(mesh, base.identity)
+    contents = Contents(mesh, base.identity, projection)
     return ClusterState(
         is_local=is_local,
         access_log=access_log,

@@ -51,6 +51,8 @@ class _Seen:
     pages: dict[bytes, tuple[Digest, ViewAnswer]] = field(default_factory=dict)
     """By the id after which each begins."""
     keys: dict[Digest, bytes] = field(default_factory=dict)
+    life: bytes = b""
+    """The name of the namespace's life in which the keys were asked for."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
 
 
@@ -110,14 +112,14 @@ class Viewing:
     async def _ask(self, namespace: bytes, homes: tuple[PeerId, ...]) -> None:
         """The first home node that answers; while none does, what was shown stays."""
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
-        before = self._seen.setdefault(namespace, _Seen())
+        before, life = self._seen.setdefault(namespace, _Seen()), self._projection.life(namespace).name
         for home in (home for home in homes if home in alive):
             try:
                 pages = await self._pages(namespace, home, before)
             except VeilError as error:
                 log.info("%s does not return the sealed objects that it can read: %s", peer_id_text(home)[-8:], error.message)
                 continue
-            if (now := self._taken(namespace, pages)) != before:
+            if (now := self._taken(namespace, life, pages)) != before:
                 self._seen[namespace] = now
                 self._show(namespace, before, now)
             return
@@ -139,9 +141,9 @@ class Viewing:
             after = answer.workloads[-1].object_id
         raise Unavailable(f"over PAGES_MAX={PAGES_MAX} pages of one namespace")
 
-    def _taken(self, namespace: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _Seen:
+    def _taken(self, namespace: bytes, life: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _Seen:
         """What is told of workloads that the chain has in this namespace, and nothing else."""
-        seen = _Seen(pages=pages)
+        seen = _Seen(pages=pages, life=life)
         known = self._workloads(namespace)
         for workload in (one for _, answer in pages.values() for one in answer.workloads or ()):
             of = ObjectId(workload.object_id)
@@ -155,8 +157,8 @@ class Viewing:
         return seen
 
     def _show(self, namespace: bytes, before: _Seen, now: _Seen) -> None:
-        if before.keys != now.keys:
-            self._contents.lend({digest: Secret(key) for digest, key in now.keys.items()}, instead_of=before.keys)
+        if (before.keys, before.life) != (now.keys, now.life):
+            self._contents.lend({digest: Secret(key) for digest, key in now.keys.items()}, life=now.life, instead_of=before.keys)
             self._on_keys()
         for of, generation, replica in before.replicas - now.replicas:
             if not self._coordinates(of):
