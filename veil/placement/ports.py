@@ -98,6 +98,10 @@ class ClusterView(Protocol):
         """Returns the owners of the workload; none when the chain has no such namespace."""
         ...
 
+    def life(self, object_id: ObjectId) -> bytes:
+        """Returns the name of the present life of the object's namespace (:mod:`veil.store.lives`)."""
+        ...
+
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         """Returns the home nodes of the object's namespace, as far as they are known."""
         ...

@@ -31,7 +31,7 @@ from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import SealedPart
 from veil.wire.placement.marks import MarkKeyRequest
 from veil.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Leaf, Open
-from veil.wire.sealed import name_of
+from veil.wire.sealed import share_label
 
 log = logging.getLogger(__name__)
 
@@ -153,7 +153,8 @@ class KeyKeeper:
             sound = (part.object_id, part.epoch, part.piece) == (granted.opened.object_id, granted.opened.epoch, granted.piece)
             if not sound:
                 raise Untrusted("the sealed part belongs to another object, epoch or piece")
-            share = _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch)
+            life = self.local.view.life(ObjectId(part.object_id))
+            share = _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch, life)
         except (Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", wanted.hex()[:8], error)
             return []
@@ -217,15 +218,14 @@ class KeyKeeper:
         return wanted
 
 
-def _share_in(plaintext: bytes, part: SealedPart, epoch: KeyEpoch) -> bytes:
+def _share_in(plaintext: bytes, part: SealedPart, epoch: KeyEpoch, life: bytes) -> bytes:
     """Returns the share in a box of ``part``. Raises Untrusted for anything else.
 
     The owner chooses the box. It may have copied another object's share, or this node's mark or share of the epoch's key.
     """
-    name = name_of(part.object_id, part.piece)
-    if epoch.seals_marks and not plaintext.startswith(name):
-        raise Untrusted("the box was not made for this object and piece")
-    share = plaintext.removeprefix(name)
+    if not plaintext.startswith(share_label(part.object_id, part.piece, life, always=epoch.seals_marks)):
+        raise Untrusted("the box was not made for this object and piece, in this life of its namespace")
+    share = plaintext.removeprefix(share_label(part.object_id, part.piece, life, always=True))
     if len(share) != SHARE_BYTES:
         raise Untrusted("the box holds something other than a share of this part's key")
     return share

@@ -29,3 +29,15 @@ def test_only_a_share_with_the_part_s_own_name_is_given(name):
     workload.blobs[workload.resources] = encode(replace(part, shares=(*part.shares[:2], box)))
     given = key_share(run.table, run.sent_to(MarkKeyRequest)[2], number=2)
     assert [share.share for _, share in given] == ([bytes(SHARE_BYTES)] if name == "its own" else [])
+
+
+@pytest.mark.parametrize(("sealed_in", "is_given"), [(b"", False), (b"2" * 32, False), (b"3" * 32, True)])
+def test_only_a_share_of_the_namespace_s_present_life_is_given(sealed_in, is_given):
+    run = MarkedRound(fitting=(3,)).run()
+    workload = run.table.workload
+    run.table.view.life = lambda of: b"3" * 32
+    part = decode(workload.blobs[workload.resources], SealedPart)
+    box = seal(run.table.peers[2], name_of(workload.id, "resources") + sealed_in + bytes(SHARE_BYTES))
+    workload.blobs[workload.resources] = encode(replace(part, shares=(*part.shares[:2], box)))
+    given = key_share(run.table, run.sent_to(MarkKeyRequest)[2], number=2)
+    assert [share.share for _, share in given] == [bytes(SHARE_BYTES)] * is_given

@@ -77,6 +77,9 @@ class View:
     def asker(self, object_id):
         return Asker()
 
+    def life(self, object_id):
+        return self._projection.life(object_id).name
+
     def homes(self, object_id):
         return self.home_peers
 

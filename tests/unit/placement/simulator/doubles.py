@@ -550,6 +550,9 @@ class StaticView:
     def asker(self, object_id):
         return self.of
 
+    def life(self, object_id):
+        return b""
+
     def homes(self, object_id):
         return self.home_peers.get(object_id, ())
 
