@@ -40,6 +40,7 @@ from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.parse import as_is
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
+from veil.manifest.validation import exposure
 from veil.manifest.values import patches
 from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
@@ -335,7 +336,8 @@ class Verbs:
             new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
             new, admitted, set_aside = granted(new, admitted, live, self._writer)
             new, admitted, not_stored = as_stored(new, admitted, live)
-            warnings += set_aside + not_stored
+            space = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
+            warnings += (*set_aside, *not_stored, *exposure.warnings(new, space, partial(self._store.list, "Node")))
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
                 autoscaled.warn_of_count(asked, new, self._store)
             if kind.stored == AUTOSCALER.stored:

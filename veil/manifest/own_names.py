@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from veil.manifest import backups
 from veil.manifest.kubernetes import autoscaling, cronjobs, statefulsets
-from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER
+from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER, as_annotation
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.parse import Path
 from veil.manifest.runtime_class import class_of
@@ -111,7 +111,7 @@ def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
     if field == "network" and _part(spec, "template").get("hostNetwork"):
         return value != "none"
     held = class_of(_part(spec, "template")) if field == "runtimeClass" else _part(spec, *above).get(field)
-    return value == (str(held).lower() if isinstance(held, bool) else held)
+    return held is not None and value == as_annotation(held)
 
 
 def _way_out(obj: Obj, name: str) -> str:

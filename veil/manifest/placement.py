@@ -1,10 +1,11 @@
-"""Maps a Workload's rules for its replicas (together, apart, node affinity) to the envelope's fields and back. Pure."""
+"""Maps a Workload's rules (together, apart, node affinity, organisations) to the envelope's fields and back. Pure."""
 
 from collections.abc import Iterator, Mapping
 from typing import TypedDict
 
 from veil.manifest.datasets import datasets_of
 from veil.manifest.parse import Path
+from veil.manifest.values import organisations
 from veil.types import Obj
 from veil.wire.affinity import LabelTest, NodeAffinity, matches
 from veil.wire.apart import Apart
@@ -15,12 +16,13 @@ _WITH_VALUES = ("In", "NotIn")
 
 
 class PlacementRules(TypedDict, total=False):
-    """Holds the fields of an envelope that nodes know from GROUPS_SINCE on."""
+    """Holds the fields of an envelope that nodes know from GROUPS_SINCE on; ``organisations`` from FIRST_HAND_SINCE on."""
 
     together: bool
     trial: bool
     apart: tuple[Apart, ...]
     node_affinity: NodeAffinity
+    organisations: tuple[bytes, ...]
 
 
 def rules_of(spec: Obj) -> PlacementRules:
@@ -28,7 +30,11 @@ def rules_of(spec: Obj) -> PlacementRules:
     placement = spec.get("placement", {})
     apart = tuple(Apart(one["by"], one.get("maxSkew", 0), one.get("preferred", False)) for one in placement.get("apart", ()))
     return PlacementRules(
-        together=spec.get("together", False), trial=spec.get("trial", False), apart=apart, node_affinity=affinity_of(placement)
+        together=spec.get("together", False),
+        trial=spec.get("trial", False),
+        apart=apart,
+        node_affinity=affinity_of(placement),
+        organisations=organisations.as_bytes(placement.get(organisations.FIELD, ())),
     )
 
 
@@ -44,7 +50,9 @@ def with_rules(spec: Obj, envelope: Envelope) -> Obj:
     """Returns ``spec`` with the rules that ``envelope`` has: the inverse of :func:`rules_of`."""
     apart = [rule(one.by, one.max_skew, preferred=one.preferred) for one in envelope.apart]
     terms = [{"matchExpressions": [_expression(test) for test in term]} for term in envelope.node_affinity]
-    placement = spec["placement"] | _given(apart=apart, nodeAffinity=terms)
+    placement = spec["placement"] | _given(
+        apart=apart, nodeAffinity=terms, organisations=organisations.as_texts(envelope.organisations)
+    )
     return spec | _given(together=envelope.together, trial=envelope.trial) | {"placement": placement}
 
 
@@ -67,11 +75,11 @@ def selects_node(placement: Obj, labels: Mapping[str, str]) -> bool:
 
 
 def rules_in(spec: Obj) -> list[str]:
-    """Returns the names of the fields of ``spec`` that only nodes from GROUPS_SINCE on know."""
+    """Returns the names of the fields of ``spec`` that nodes before GROUPS_SINCE do not know."""
     placement = spec.get("placement", {})
     return [
         *(name for name in ("together", "trial") if spec.get(name)),
-        *(f"placement.{name}" for name in ("apart", "nodeAffinity") if placement.get(name)),
+        *(f"placement.{name}" for name in ("apart", "nodeAffinity", organisations.FIELD) if placement.get(name)),
         *(["volumes.dataset"] if datasets_of(spec.get("template") or {}) else []),
     ]
 

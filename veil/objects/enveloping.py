@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from veil.errors import FieldError, ManifestInvalid, MeshUnavailable
 from veil.manifest.envelope_room import require_released_room, require_room_for_rules, rules_gained
+from veil.manifest.values import organisations
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
@@ -16,7 +17,7 @@ from veil.wire.claims import sealed_size
 from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope
-from veil.wire.policy import GROUPS_SINCE, least_version_in, reads_extensible, version_text
+from veil.wire.policy import FIRST_HAND_SINCE, GROUPS_SINCE, Release, least_version_in, reads_extensible, version_text
 from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
 
 SALT_BYTES = 16
@@ -48,15 +49,21 @@ class Enveloping:
             return
         metadata = {"name": parts.name, "namespace": parts.namespace, "labels": parts.labels}
         obj = {"kind": parts.kind, "metadata": metadata, "spec": wanted.spec}
-        if (gained := rules_gained(obj, live)) and least_version_in(self._projection.policy()) < GROUPS_SINCE:
-            since = version_text(GROUPS_SINCE)
-            raise ManifestInvalid(
-                [FieldError("", f"the cluster allows nodes before {since}, which do not know {' and '.join(gained)}")],
-                hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
-            )
+        if organisations.named_in(obj) and not organisations.named_in(live):
+            self._require_version(FIRST_HAND_SINCE, organisations.FIELD)
+        if gained := rules_gained(obj, live):
+            self._require_version(GROUPS_SINCE, " and ".join(gained))
         require_room_for_rules(obj)
         if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)
+
+    def _require_version(self, least: Release, fields: str) -> None:
+        if least_version_in(self._projection.policy()) < least:
+            since = version_text(least)
+            raise ManifestInvalid(
+                [FieldError("", f"the cluster allows nodes before {since}, which do not know {fields}")],
+                hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
+            )
 
     def with_size(self, claim: Envelope, size_bytes: int) -> Envelope:
         """Returns a claim's envelope with the size for its node. Without room for it, the size travels with templates alone."""

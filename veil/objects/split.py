@@ -17,6 +17,7 @@ from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS, identity_of
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import claim_steering, steered_spec, workload_steering
 from veil.manifest.validation.validate import default
+from veil.manifest.values import organisations
 from veil.manifest.values.container_resources import (
     ByContainer,
     amounts,
@@ -97,8 +98,10 @@ def split(obj: Obj) -> ObjectParts:
         return replace(parts, record=record_of(obj) or None)
     if "template" not in spec:
         where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
-        body = Body(spec=spec) if spec else None
-        return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body)
+        rest = {key: value for key, value in spec.items() if key != organisations.FIELD}
+        rules = PlacementRules(organisations=organisations.as_bytes(spec.get(organisations.FIELD, ())))
+        body = Body(spec=rest) if rest else None
+        return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body, rules=rules)
     template, resources = _without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
@@ -150,7 +153,8 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         return deepcopy(template) if template else {}
     public = deepcopy(body.spec) if body else {}
     if envelope.kind != "Workload":
-        return public
+        public.pop(organisations.FIELD, None)  # only the envelope's count
+        return public | ({organisations.FIELD: organisations.as_texts(envelope.organisations)} if envelope.organisations else {})
     placement: Obj = {"policy": envelope.policy, "antiAffinity": envelope.anti_affinity and not envelope.steering.every_node}
     if envelope.region:
         placement["region"] = envelope.region

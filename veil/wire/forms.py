@@ -57,7 +57,7 @@ def write_envelope(envelope: Envelope, annex: Annex, *, extensible: bool) -> Wri
         return WrittenEnvelope(_released_envelope(envelope))
     raise LimitExceeded(
         f"the public envelope takes {len(data)} bytes without its labels, ENVELOPE_MAX_BYTES is {ENVELOPE_MAX_BYTES}",
-        hint="shorten or drop entries of nodeSelector, nodeAffinity, apart and tolerations: these must be on the chain",
+        hint="shorten nodeSelector, nodeAffinity, apart, organisations or tolerations: these must be on the chain",
     )
 
 

@@ -34,8 +34,11 @@ ENVELOPES_REMEMBERED = 16384
 BODY_MAX_BYTES = 256 * 1024
 NAME_MAX_CHARS = 63
 REPLICAS_MAX = 1000
+ORGANISATIONS_MAX = 8
+"""How many an envelope can name; each takes 21 of its bytes."""
 
 Name = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS)]
+_Account = Annotated[bytes, Meta(min_length=20, max_length=20)]
 
 KINDS: dict[str, int] = {
     "Namespace": 1,
@@ -128,6 +131,8 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     node_affinity: NodeAffinity = field(default=(), name="!affinity")
     datasets: Annotated[tuple[Tag, ...], Meta(max_length=DATASETS_PER_TEMPLATE_MAX)] = field(default=(), name="!datasets")
     """The digests of the datasets that the template mounts (:mod:`veil.wire.datasets`)."""
+    organisations: Annotated[tuple[_Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
+    """Only their nodes may run a workload. A Namespace's are the default of its workloads (:mod:`veil.store.organisations`)."""
 
     @property
     def object_id(self) -> ObjectId:

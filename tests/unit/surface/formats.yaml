@@ -98,7 +98,7 @@ messages:
     veil/cluster-policy.5: "e95d518"
     veil/cluster-policy.6: "e1a25ae"
     veil/cluster-policy.7: "b194269"
-    veil/envelope.5: "0.4.0" # since 0.8.0 its steering has by_claims, ends_claims, scales_claims, ends_with, discarded, size, !origin
+    veil/envelope.5: "0.4.0" # since 0.8.0: !orgs; in steering by_claims, ends_claims, scales_claims, ends_with, discarded, size, !origin
     veil/node-info.4: "0.4.0"
     veil/cluster-policy.8: "0.4.0"
   contents:

@@ -221,6 +221,7 @@ CHANGES: dict[str, Any] = {
     "apart": (Apart(by="Region"),),
     "node_affinity": ((LabelTest(key="disk", operator="Exists"),),),
     "datasets": (bytes(8),),
+    "organisations": (bytes(20),),
 }
 
 

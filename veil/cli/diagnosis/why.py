@@ -251,6 +251,7 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
             *dataset_notes(_workload_of(client, where, diagnosis), nodes),
             *taint_notes(placement.get("tolerations") or {}, nodes),
             *(vouch_notes(nodes) if placement.get("vouchedLabels") else ()),
+            *_organisation_notes(client, where, placement, nodes),
             *mark_notes(nodes),
         ]
         return diagnosis._replace(notes=tuple(notes))
@@ -260,7 +261,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause is Cause.LEAVE_NEEDED:
         placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
         nodes = client.list(NODES)["items"]
-        return diagnosis._replace(notes=(*apart_notes(placement, nodes), *leave_notes(placement, owner, nodes)))
+        named = _organisation_notes(client, where, placement, nodes)
+        return diagnosis._replace(notes=(*apart_notes(placement, nodes), *named, *leave_notes(placement, owner, nodes)))
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
         return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
@@ -312,6 +314,16 @@ def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     replica = (client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}})["spec"].get("replica", 0)
     notes = data_notes(workload, replica, client.list(NODES)["items"])
     return diagnosis._replace(notes=(*notes, *copy_notes(workload, replica, claims)))
+
+
+def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:
+    from veil.client.kinds import NAMESPACES
+    from veil.manifest.validation.exposure import unknown_notes
+    from veil.manifest.values.organisations import FIELD, named_in
+
+    if named := placement.get(FIELD) or named_in(client.find(NAMESPACES, where)):
+        yield f"{'it' if placement.get(FIELD) else 'its namespace'} allows only nodes of {', '.join(named)}"
+        yield from unknown_notes(named, nodes)
 
 
 def _owner_of(client: "BlockingClient", where: str) -> str:

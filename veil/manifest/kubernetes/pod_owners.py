@@ -24,6 +24,7 @@ from veil.manifest.kubernetes.spreading import OwnPods
 from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import SMALLER, larger, unlike
+from veil.manifest.values import organisations
 from veil.types import LABEL_WORKLOAD, Obj
 
 _YES_NO = {"true": True, "false": False}
@@ -33,6 +34,7 @@ ANNOTATED: Mapping[str, tuple[tuple[str, ...], object]] = {
     "veil.dev/policy": (("placement", "policy"), "BinPack"),
     "veil.dev/region": (("placement", "region"), None),
     "veil.dev/vouched-labels": (("placement", "vouchedLabels"), None),
+    organisations.ANNOTATION: (("placement", organisations.FIELD), None),
     "veil.dev/network": (("template", "network"), "bridge"),
     "veil.dev/fencing": (("template", "fencing"), None),
     "veil.dev/runtime-class": (("template", "runtimeClass"), None),
@@ -54,6 +56,19 @@ _READ: Obj = {
     "updateStrategy": {"type": None, "rollingUpdate": {"partition": None}},
 }
 """The translation reads these fields one by one, so no schema sees the others beside them."""
+
+
+def as_annotation(value: object) -> str:
+    """Returns a field of ``ANNOTATED`` as its annotation has it."""
+    if isinstance(value, list):
+        return ",".join(map(str, value))
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _as_field(name: str, said: Any) -> object:
+    if name == organisations.ANNOTATION and isinstance(said, str) and said != _LEFT_OUT:
+        return [one.strip() for one in said.split(",")]
+    return _YES_NO.get(said, said)
 
 
 class PodOwner(NamedTuple):
@@ -119,7 +134,7 @@ class PodOwner(NamedTuple):
         whole = isinstance(spec.get("template"), dict)
         for name, (path, otherwise) in ANNOTATED.items():
             said = notes.pop(name, None)
-            value = otherwise if said is None else _YES_NO.get(said, said)
+            value = otherwise if said is None else _as_field(name, said)
             if said is not None and value == otherwise:
                 kept.defaults[name] = said
             if value not in (None, _LEFT_OUT) and (whole or (said is not None and path[0] != "template")):
@@ -146,7 +161,7 @@ class PodOwner(NamedTuple):
             value = _pop(held, path)
             meaningless = path[0] == "template" and (not template or template.get("hostNetwork"))
             if (value != otherwise or name in kept.defaults) and not meaningless:
-                notes[name] = _LEFT_OUT if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+                notes[name] = _LEFT_OUT if value is None else as_annotation(value)
         if spec.pop("together", False) or kept.wishes.get("together") is False:
             notes[TOGETHER] = "true"
         labels: Obj = {}

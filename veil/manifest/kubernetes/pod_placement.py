@@ -99,7 +99,8 @@ def reads_back_as(placement: Obj) -> Obj:
     """Returns what a valid ``placement`` becomes when it is shown as a pod's fields and these are read. It means the same."""
     own = OwnPods({})
     read, _ = placement_of(shown(placement, own, {}, wishes=True), own)
-    return {name: value for name, value in placement.items() if name in ("policy", "region", "vouchedLabels")} | read
+    annotated = ("policy", "region", "vouchedLabels", "organisations")
+    return {name: value for name, value in placement.items() if name in annotated} | read
 
 
 def unmet(kept: Obj, own: OwnPods) -> Iterator[tuple[Path, str]]:

@@ -27,10 +27,13 @@ from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
 from veil.objects.claims.views import awaited
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import desired_of, observed_of
+from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
+from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
 from veil.types import Obj
-from veil.wire.steering import APART
+from veil.wire.objects import KINDS, object_id
+from veil.wire.steering import APART, is_at
 
 
 class ClaimPlaces:
@@ -73,11 +76,20 @@ class ClaimPlaces:
         new: dict[str, Obj] = {}
         for workload, stored, first in ((one, *group) for one in workloads for group in self._groups(one)):
             claims = [new.get(one["metadata"]["uid"], one) for one in stored]
-            place = common_place(map(place_of_claim, claims)) or first
+            place = common_place(map(place_of_claim, claims)) or (first if self._may_run(workload, first) else "")
             unbound = [one for one in claims if not place_of_claim(one)]
             if place not in ("", APART) and not self._is_down(place) and all(map(self._may_bind, unbound)):
                 new |= {one["metadata"]["uid"]: self._bound_to(place, one, workload) for one in unbound}
         return list(new.values())
+
+    def _may_run(self, workload: Obj, place: str) -> bool:
+        """A claim's node gets the key to its copies, so a coordinator's word does not put it outside the named organisations."""
+        metadata = workload["metadata"]
+        row = self._projection.object(KINDS["Workload"], object_id(metadata["namespace"], metadata["name"]))
+        envelope = envelope_of(row) if row is not None and place else None
+        if envelope is None or not (named := organisations_for(self._projection, envelope)):
+            return envelope is not None
+        return any(is_at(place, peer) and is_among(node, named) for peer, node in self._projection.members().items())
 
     def _bound_to(self, place: str, claim: Obj, workload: Obj) -> Obj:
         """A node before 0.8.0 has begun on the StatefulSet's own directory, so the claim has to name that one."""

@@ -17,6 +17,7 @@ from msgspec import structs
 
 from veil.placement.ports import Asker, ClusterView
 from veil.placement.rules.eligibility import Anchored, anchored, approving, eligible
+from veil.store.organisations import organisations_for
 from veil.store.rows import NodeRow
 from veil.types import GIVEN, ObjectId, PeerId
 from veil.wire.objects import Envelope
@@ -27,13 +28,14 @@ def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> b
     """True if the workload selects no strangers, or the cluster's number of them; all that there are, in a smaller cluster.
 
     How many there are is a matter of taints as well: no workload can put them on others' nodes. A node affinity selects as a
-    selector does, also by leaving nodes out. All its terms count as one selection, because a round asks them together.
+    selector does, also by leaving nodes out. All its terms count as one selection, because a round asks them together. A list of
+    organisations selects too, be it the namespace's.
     """
-    if not (envelope.selected_labels or envelope.node_affinity or envelope.vouched_labels):
+    if not (envelope.selected_labels or envelope.node_affinity or envelope.vouched_labels or organisations_for(view, envelope)):
         return True
     strangers = strangers_of(view, object_id)
     unselective = structs.replace(envelope, node_selector={}, node_affinity=(), runtime_class="", vouched_labels=False)
-    chosen, askable = strangers & eligible(view, envelope), strangers & eligible(view, unselective)
+    chosen, askable = strangers & eligible(view, envelope), strangers & eligible(view, unselective, of_any_organisation=True)
     return _are_enough(chosen, askable, relatives_of(view, object_id), view.policy().min_candidates)
 
 

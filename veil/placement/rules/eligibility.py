@@ -16,6 +16,7 @@ from msgspec import structs
 from veil.errors import WireInvalid
 from veil.placement.ports import ClusterView
 from veil.placement.rules.ranking import ACTIVE
+from veil.store.organisations import is_among, organisations_for
 from veil.store.rows import NodeRow
 from veil.types import Generation, ObjectId, PeerId, RoundId
 from veil.wire.affinity import matches
@@ -78,9 +79,9 @@ def anchored_in(view: ClusterView, object_id: ObjectId, epoch: int) -> Anchored 
     return replace(found, envelope=envelope)
 
 
-def eligible(view: ClusterView, envelope: Envelope) -> set[PeerId]:
+def eligible(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
     """Returns the nodes that a round may ask: the :func:`selected` ones that have approved the owner for all its datasets."""
-    nodes = selected(view, envelope)
+    nodes = selected(view, envelope, of_any_organisation=of_any_organisation)
     return nodes & approving(view, envelope) if envelope.datasets else nodes
 
 
@@ -97,17 +98,18 @@ def _offers(row: NodeRow, envelope: Envelope) -> list[DatasetOffer | None]:
     return [row.info.offers.dataset(digest) if row.info is not None else None for digest in envelope.datasets]
 
 
-def selected(view: ClusterView, envelope: Envelope) -> set[PeerId]:
+def selected(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
     """Returns the proven, Active nodes (not cordoned or marked down) with every selected label and only tolerated taints.
 
     Their labels also match the node affinity, and they have all of the workload's datasets. Where the workload asks for vouched
-    labels, an administrator's word is needed for all labels that the node has.
+    labels, an administrator's word is needed for all labels that the node has. They belong to the organisations that may run it.
     """
+    named = () if of_any_organisation else organisations_for(view, envelope)
     wanted, tolerated = envelope.selected_labels.items(), envelope.tolerations.items()
     active = (row for row in view.nodes() if row.proven and row.status == ACTIVE and row.down_incarnation is None)
     fitting = (row for row in active if wanted <= row.labels.items() and row.taints.items() <= tolerated)
     matching = (row for row in fitting if matches(envelope.node_affinity, row.labels) and None not in _offers(row, envelope))
-    return {row.peer for row in matching if not envelope.vouched_labels or is_vouched(row)}
+    return {row.peer for row in matching if is_among(row, named) and (not envelope.vouched_labels or is_vouched(row))}
 
 
 def is_vouched(row: NodeRow) -> bool:

@@ -30,8 +30,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "NoCandidates": (
         Cause.NO_CANDIDATE,
-        "No Active node matches the workload's nodeSelector, nodeAffinity, vouchedLabels and tolerations, or all matching "
-        "nodes are excluded or marked down.",
+        "No Active node matches the workload's nodeSelector, nodeAffinity, vouchedLabels, organisations and tolerations, or all "
+        "matching nodes are excluded or marked down.",
         "Compare them with `veil get nodes -o json`. Change them, or label, untaint or uncordon a node.",
     ),
     "BudgetExhausted": (
@@ -60,8 +60,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "FewCandidates": (
         Cause.LEAVE_NEEDED,
-        "Too few nodes of other organisations match its nodeSelector, nodeAffinity or vouchedLabels, are left once its "
-        "replicas are kept apart, or answer. Placing it would reveal what these nodes have free.",
+        "Too few nodes of other organisations match its nodeSelector, nodeAffinity, vouchedLabels or organisations, are left "
+        "once its replicas are kept apart, or answer. Placing it would reveal what these nodes have free.",
         "Select more nodes, or ask for permission: a node's operator gives it with a label, the registry with a role. Nodes "
         "of the namespace's owner need no permission.",
     ),

@@ -1,0 +1,69 @@
+"""Only nodes of the organisations that a workload or its namespace names are asked, and only they get keys."""
+
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from tests.unit.placement.committee.key_requests import key_share
+from tests.unit.placement.marks.marked_round import MarkedRound
+from tests.unit.placement.simulator.table import Table
+from veil.placement.ports import Asker
+from veil.placement.rules.company import has_company
+from veil.placement.rules.eligibility import anchored, eligible
+from veil.wire.codec import encode
+from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
+from veil.wire.placement.marks import MarkKeyRequest
+
+
+def account(number):
+    return "0x" + f"A{number}" * 20
+
+
+def name(table, *, workload=(), namespace=()):
+    """Node n is operated by account n. The workload and its namespace name the accounts of these numbers."""
+    table.view.node_rows[:] = [replace(row, operator=account(number)) for number, row in enumerate(table.view.node_rows)]
+    own, default = (tuple(bytes.fromhex(account(number)[2:]) for number in numbers) for numbers in (workload, namespace))
+    row, space = table.view.object(KINDS["Workload"], table.workload.id), table.workload.namespace
+    envelope = Envelope(kind="Namespace", namespace="", name=space, uid=bytes(16), organisations=default)
+    table.view.add(
+        replace(row, envelope=encode(structs.replace(read_envelope(row.envelope), organisations=own))),
+        replace(row, kind=KINDS["Namespace"], object_id=object_id(space, ""), envelope=encode(envelope)),
+    )
+    return anchored(table.view, table.workload.id).envelope
+
+
+def asked(table, envelope):
+    return {table.peers.index(peer) for peer in eligible(table.view, envelope)}
+
+
+@pytest.mark.parametrize(
+    ("workload", "namespace", "nodes"),
+    [((), (), {0, 1, 2, 3}), ((1, 2), (), {1, 2}), ((), (3,), {3}), ((0,), (3,), {0}), ((9,), (), set())],
+)
+def test_a_workloads_list_replaces_that_of_its_namespace(workload, namespace, nodes):
+    table = Table()
+    assert asked(table, name(table, workload=workload, namespace=namespace)) == nodes
+
+
+def test_an_organisation_has_the_nodes_that_it_handed_on_and_none_that_only_names_it():
+    table = Table()
+    envelope, rows = name(table, workload=(0,)), table.view.node_rows
+    rows[1], rows[2] = replace(rows[1], origin=account(0)), replace(rows[2], operator=account(0), info=None)
+    assert asked(table, envelope) == {0, 1}
+
+
+@pytest.mark.parametrize("where", ["workload", "namespace"])
+@pytest.mark.parametrize(("numbers", "enough"), [((0,), True), ((0, 1), False), ((1, 2, 3), True)])
+def test_a_list_needs_company_as_a_selector_does(where, numbers, enough):
+    table = Table()
+    table.view.fewest, table.view.of = 3, Asker(frozenset({account(0)}))
+    assert has_company(table.view, table.workload.id, name(table, **{where: numbers})) is enough
+
+
+@pytest.mark.parametrize("where", ["workload", "namespace"])
+@pytest.mark.parametrize(("numbers", "shares"), [((3,), 1), ((0, 1, 2), 0)])
+def test_a_key_holder_serves_no_winner_outside_the_list_whatever_the_round_has_decided(where, numbers, shares):
+    run = MarkedRound(fitting=(3,)).run()
+    name(run.table, **{where: numbers})
+    assert len(key_share(run.table, run.sent_to(MarkKeyRequest)[2], number=2)) == shares

@@ -1,0 +1,31 @@
+"""Says which organisations' nodes may run a workload, and so get its keys. Every node computes it from the chain alone."""
+
+from collections.abc import Collection
+from typing import Protocol
+
+from veil.store.envelopes import envelope_of
+from veil.store.rows import NodeRow, ObjectRow
+from veil.types import ObjectId
+from veil.wire.objects import KINDS, Envelope
+
+
+class _Chain(Protocol):
+    def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None: ...
+
+
+def organisations_for(chain: _Chain, workload: Envelope) -> tuple[bytes, ...]:
+    """Returns the accounts that the workload names, or else those that its namespace names; none where all may run it."""
+    if workload.organisations:
+        return workload.organisations
+    row = chain.object(KINDS["Namespace"], ObjectId(workload.object_id[:16] + bytes(16)))
+    namespace = envelope_of(row) if row is not None else None
+    return namespace.organisations if namespace is not None else ()
+
+
+def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:
+    """True if there is no list, or it has the node's operator or organisation. An account has to agree to operating a node."""
+    if not organisations:
+        return True
+    if node is None or node.confirmed_operator is None:
+        return False
+    return any(f"0x{one.hex()}" in (node.operator.lower(), node.organisation.lower()) for one in organisations)
