@@ -19,6 +19,7 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.reports import InstanceReports
 from veil.objects.contents import Contents
 from veil.store.envelopes import envelope_of
+from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
 from veil.types import Digest, Generation, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
@@ -185,14 +186,20 @@ class Viewing:
         for of in sorted(of for of in known if of > question.after):
             if more := size_bytes > PAGE_MAX_BYTES:
                 break
-            page.append(await self._viewed(of, known[of]))
+            page.append(await self._viewed(of, known[of], with_keys=self._may_open(sender, known[of])))
             size_bytes += len(encode(page[-1]))
         answer = encode(ViewAnswer(workloads=tuple(page), more=more))
         return encode(ViewAnswer(workloads=None, more=more)) if sha256(answer) == question.known else answer
 
-    async def _viewed(self, of: ObjectId, envelope: Envelope) -> ViewedWorkload:
+    def _may_open(self, viewer: PeerId, workload: Envelope) -> bool:
+        """True for a node of the namespace's owner, a home node, and a node that may run the workload."""
+        namespace = workload.object_id[:16]
+        is_named = self._access.is_own(viewer, namespace) or viewer in self._access.homes(namespace)
+        return is_named or is_among(self._projection.node(viewer), organisations_for(self._projection, workload))
+
+    async def _viewed(self, of: ObjectId, envelope: Envelope, *, with_keys: bool) -> ViewedWorkload:
         keys = []
-        for digest in (Digest(part) for part in (envelope.resources, envelope.template) if part):
+        for digest in (Digest(part) for part in (envelope.resources, envelope.template) if part and with_keys):
             try:
                 key = await self._contents.key(envelope, digest)
             except VeilError as error:

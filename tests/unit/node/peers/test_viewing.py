@@ -19,7 +19,7 @@ from veil.store.rows import NodeRow
 from veil.types import Address, Generation, Obj, ObjectId, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.views import ViewAnswer, ViewedWorkload, ViewQuestion
 from veil.wire.placement.rounds import InstanceStatus
 
@@ -188,7 +188,7 @@ async def test_a_key_that_does_not_open_and_a_workload_of_another_namespace_are_
     row = scene.world.projection.object(KINDS["Workload"], HELLO)
     assert row is not None
     shown = await scene.home.look()
-    _, digest = next(iter(scene.home.contents._keys))
+    digest = next(iter(scene.home.contents._keys)).digest
     elsewhere = object_id("other", "web")
 
     async def lie(_: PeerId, __: bytes) -> bytes:
@@ -226,3 +226,14 @@ async def test_who_is_no_home_node_has_nothing_to_give(scene: Scene) -> None:
         await scene.home.mesh.request(scene.far.identity.peer_id, VIEW, encode(ViewQuestion(namespace=SPACE[:16])))
     (digest,) = scene.far.contents._lent
     assert await scene.far.contents.key(await scene.world.workload(), digest) is None
+
+
+@pytest.mark.parametrize(("named", "hidden"), [(OPERATOR, "resources"), (VIEWER, "")])
+async def test_a_viewer_outside_the_named_organisations_gets_statuses_and_no_key(
+    scene: Scene, named: Address, hidden: str
+) -> None:
+    space = Envelope(kind="Namespace", namespace="", name="default", uid=b"u" * 16, organisations=(bytes.fromhex(named[2:]),))
+    scene.world.anchor("Namespace", SPACE, encode(space), generation=2)
+    scene.grant(Right.VIEW)
+    assert withheld(await scene.far.look()) == hidden
+    assert scene.far.instances == scene.home.instances != []
