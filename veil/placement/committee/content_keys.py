@@ -25,6 +25,7 @@ from veil.placement.rules.eligibility import anchored_in
 from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
+from veil.store.organisations import is_among, organisations_for
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.codec import decode
 from veil.wire.nodes import KeyEpoch
@@ -199,6 +200,9 @@ class KeyKeeper:
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
             raise Untrusted("the chain has a different generation")
+        winner = next((row for row in self.local.view.nodes() if row.peer == request.winner), None)
+        if not is_among(winner, organisations_for(self.local.view, found.envelope)):
+            raise Untrusted("the winner belongs to none of the organisations that may run the workload")
         if request.piece == "resources":
             wanted = found.envelope.resources
         elif found.envelope.trial:
