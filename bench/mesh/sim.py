@@ -7,7 +7,7 @@ end), one that falls silent is not. Signatures are left out unless asked for: th
 
 import heapq
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 
 from veil.mesh.messages import Statement, SwimFrame
@@ -72,6 +72,7 @@ class Network:
         self.sent = 0
         self.signatories = [signatory(number) for number in range(1, count + 1)]
         self.peers = [one.peer_id for one in self.signatories]
+        self.organisations: dict[PeerId, str] = {}
         self.swims: dict[PeerId, Swim] = {}
         self._queue: list[tuple[float, int, PeerId, PeerId, SwimFrame]] = []
         self._wakes: list[tuple[float, int, PeerId]] = []
@@ -88,7 +89,7 @@ class Network:
         swim = Swim(preset=self.preset, signatory=one, rng=rng, now_s=self.now_s)
         self.swims[one.peer_id] = swim
         self.down.discard(one.peer_id)
-        self.carry_out(one.peer_id, swim.allow(self.peers, self.now_s))
+        self.carry_out(one.peer_id, swim.allow(self.peers, self.now_s, self.organisations))
         for other in self.swims if meet else ():
             if other != one.peer_id and other not in self.down:
                 self.carry_out(one.peer_id, swim.connected(other, self.now_s))
@@ -106,6 +107,12 @@ class Network:
             for entry in swim.roster:
                 entry.renew(*owns[entry.peer])
                 entry.link = "up"
+
+    def organise(self, names: Sequence[str]) -> None:
+        """Gives the members these organisations, in order. Until then all belong to one."""
+        self.organisations = dict(zip(self.peers, names, strict=True))
+        for peer, swim in self.swims.items():
+            self.carry_out(peer, swim.allow(self.peers, self.now_s, self.organisations))
 
     def kill(self, peer: PeerId) -> None:
         """As ``kill -9``: the kernel ends its connections, and the others see it."""

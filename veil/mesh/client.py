@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import itertools
 import logging
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
@@ -100,6 +100,7 @@ class LibP2PMesh:
         self._feed = Feed()
         self._handlers: dict[str, Handler] = {}
         self._addresses: dict[PeerId, tuple[str, ...]] = {}
+        self._organisations: tuple[tuple[PeerId, str], ...] = ()
         self._metadata = b""
         self._members: dict[PeerId, Member] = {}
         self._own = Member(peer=self.peer_id, state=PeerState.ALIVE, incarnation=0)
@@ -144,10 +145,11 @@ class LibP2PMesh:
         if self._opened is not None:
             self._opened.close()
 
-    def allow(self, peers: dict[PeerId, Sequence[str]]) -> None:
+    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
         if any(len(peer) != PEER_ID_BYTES for peer in peers):
             raise LimitExceeded(f"a peer ID has PEER_ID_BYTES={PEER_ID_BYTES}")
         self._addresses = {peer: tuple(addresses) for peer, addresses in peers.items() if peer != self.peer_id}
+        self._organisations = tuple((organisations or {}).items())
         self._members = {peer: member for peer, member in self._members.items() if peer in self._addresses}
         for peer in self._addresses.keys() - self._members.keys():
             self._members[peer] = Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
@@ -367,7 +369,7 @@ class LibP2PMesh:
 
     def _send_allowed(self) -> None:
         peers = tuple(AllowedPeer(peer=peer, addresses=addresses) for peer, addresses in self._addresses.items())
-        self._child.send(Allow(peers=peers))
+        self._child.send(Allow(peers=peers, organisations=self._organisations))
 
 
 def _check_size(what: str, content: bytes, limit_bytes: int) -> None:

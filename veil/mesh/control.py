@@ -53,6 +53,8 @@ class Allow(Message, frozen=True, tag="allow"):
     """Exactly these may connect."""
 
     peers: tuple[AllowedPeer, ...]
+    organisations: tuple[tuple[Bytes32, str], ...] = ()
+    """Of these peers, and of this node."""
 
 
 class Announce(Message, frozen=True, tag="announce"):

@@ -1,6 +1,6 @@
 """What Veil asks of the mesh: bytes to peers, who is alive, contents by digest. Knows nothing of FHE or workloads."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple, Protocol
@@ -62,8 +62,11 @@ class Mesh(Protocol):
         """Leave gracefully."""
         ...
 
-    def allow(self, peers: dict[PeerId, Sequence[str]]) -> None:
-        """The registry's Active and Cordoned peers and their multiaddrs: exactly these may connect. Others are cut off."""
+    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
+        """The registry's Active and Cordoned peers and their multiaddrs: exactly these may connect. Others are cut off.
+
+        Accusers count by ``organisations``, which has this node too. Peers without one count as one organisation.
+        """
         ...
 
     def serve(self, protocol: str, handler: Handler) -> None:

@@ -108,7 +108,7 @@ class Membership:
         self._local = where.local
         self._agreed = introduction.agreed
         self._abstains = introduction.abstains
-        self._allowed: dict[PeerId, tuple[str, ...]] | None = None
+        self._allowed: tuple[dict[PeerId, tuple[str, ...]], Mapping[PeerId, str]] | None = None
         self._presence = b""
         self._up_to_date: tuple[NodeInfo | None, NodeInfo, bytes] | None = None
         """What the registry said, what it should say, and the policy, when the first two were last found to agree."""
@@ -116,10 +116,12 @@ class Membership:
 
     async def sync(self) -> None:
         """Opens the gate for exactly the registered members, and publishes a changed NodeInfo."""
-        allowed = {peer: self._addresses_of(row) for peer, row in self._projection.members().items()}
-        if allowed != self._allowed:
-            self._mesh.allow(dict(allowed))
-            self._allowed = allowed
+        members = self._projection.members()
+        allowed = {peer: self._addresses_of(row) for peer, row in members.items()}
+        organisations = {peer: row.organisation for peer, row in members.items()}
+        if (allowed, organisations) != self._allowed:
+            self._mesh.allow(dict(allowed), organisations)
+            self._allowed = allowed, organisations
         self._announce()
         await self._publish()
 

@@ -6,7 +6,7 @@ encryption: ``FakeNetwork.passed`` shows each payload as its sender gave it. Mem
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from tests.doubles.mesh.faults import Delay, Drop, Fault, Hold, Passage
@@ -165,7 +165,8 @@ class FakeMesh:
         for task in self._handling:
             task.cancel()
 
-    def allow(self, peers: dict[PeerId, Sequence[str]]) -> None:
+    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
+        self.organisations = dict(organisations or {})
         self._allowed = frozenset(peers) - {self.peer_id}
         self._members = {peer: member for peer, member in self._members.items() if peer in self._allowed}
         for peer in self._allowed - self._members.keys():

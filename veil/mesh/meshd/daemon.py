@@ -130,7 +130,8 @@ class Daemon:
     def _take(self, head: Message, payload: bytes, nursery: trio.Nursery) -> None:
         match head:
             case Allow():
-                self._allow({PeerId(one.peer): one.addresses for one in head.peers}, nursery)
+                organisations = {PeerId(peer): its for peer, its in head.organisations}
+                self._allow({PeerId(one.peer): one.addresses for one in head.peers}, organisations, nursery)
             case Announce():
                 heartbeat = self._heartbeat
                 heartbeat.carry_out(heartbeat.swim.set_metadata(head.metadata, heartbeat.now_s()))
@@ -148,10 +149,10 @@ class Daemon:
             case _:
                 raise WireInvalid(f"the parent sent an unexpected {type(head).__name__}")
 
-    def _allow(self, addresses: dict[PeerId, tuple[str, ...]], nursery: trio.Nursery) -> None:
+    def _allow(self, addresses: dict[PeerId, tuple[str, ...]], organisations: dict[PeerId, str], nursery: trio.Nursery) -> None:
         addresses.pop(self._me, None)
         self._allowed = set(addresses)
-        self._heartbeat.allow(self._allowed)
+        self._heartbeat.allow(self._allowed, organisations)
         self._links.set_peers(addresses, nursery)
 
     def _allows(self, peer: PeerId) -> bool:

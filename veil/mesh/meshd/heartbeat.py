@@ -116,10 +116,10 @@ class Heartbeat:
             else:
                 self._post(effect.peer, effect.frame)
 
-    def allow(self, peers: set[PeerId]) -> None:
+    def allow(self, peers: set[PeerId], organisations: dict[PeerId, str]) -> None:
         for peer in [peer for peer in self._outboxes if peer not in peers]:
             self._outboxes.pop(peer).close()
-        self.carry_out(self.swim.allow(peers, self.now_s()))
+        self.carry_out(self.swim.allow(peers, self.now_s(), organisations))
 
     def connection(self, peer: PeerId, connected: bool) -> None:
         """A connection was made or ended."""

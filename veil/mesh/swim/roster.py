@@ -2,13 +2,16 @@
 
 A member speaks for itself: only what it signed raises its incarnation. Others accuse it, each under their own signature, at
 exactly the incarnation that it signed last: an accusation of the future would let a liar push the incarnation to its end,
-one of the past is refuted already. Nobody is dead before k distinct members say so, and what never lived cannot die.
+one of the past is refuted already. What never lived cannot die.
 Incarnations follow the clock (they begin at the Unix time in seconds), so a restart outbids the life before it without a
 journal, and one far ahead of the clock is refused.
+
+Nobody is dead before k distinct members say so. Nodes are cheap, so that is not enough (:meth:`Roster.is_dead`): a member
+with a connection to the accused goes by its own ping, and one without counts the accusers' organisations.
 """
 
 import random
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -24,7 +27,7 @@ INCARNATION_AHEAD_MAX_S = 86_400
 """How far ahead of this member's clock an incarnation may be: skewed clocks pass, the end of the range does not."""
 
 ACCUSERS_MAX = 8
-"""Accusers kept for one subject; more would not change anything."""
+"""Accusers kept for one subject; beyond them only those of further organisations, while these can change anything."""
 
 DEATH_ACCUSERS_MAX = 3
 
@@ -51,6 +54,8 @@ class RosterEntry:
     """Its connection to this member: not tried yet, tried in vain, there, or ended and not made again."""
     met: bool = False
     """Whether it has ever sent anything: a peer that has not read the registry yet ends the connection and says nothing."""
+    direct: Literal["heard", "asked", "silent"] = "heard"
+    """Since its last frame: nothing was asked, a ping is on its way, or a ping got no answer."""
     own: Signed | None = None
     """Its newest claim of itself, to be passed on."""
     suspects: dict[PeerId, Signed] = field(default_factory=dict)
@@ -71,6 +76,7 @@ class RosterEntry:
         self.suspects.clear()
         self.deaths.clear()
         self.suspicion = None
+        self.direct = "heard"
         if claim.kind == "left":
             self.state = PeerState.LEFT
         else:
@@ -88,6 +94,8 @@ class Roster:
         self._signatory = signatory
         self._entries: dict[PeerId, RosterEntry] = {}
         self._all: list[RosterEntry] = []
+        self._organisations: Mapping[PeerId, str] = {}
+        self._organisations_for_death = 2
 
     def __iter__(self) -> Iterator[RosterEntry]:
         return iter(self._entries.values())
@@ -95,7 +103,9 @@ class Roster:
     def get(self, peer: PeerId) -> RosterEntry | None:
         return self._entries.get(peer)
 
-    def allow(self, peers: Iterable[PeerId], now_s: float) -> tuple[list[PeerId], list[PeerId]]:
+    def allow(
+        self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str]
+    ) -> tuple[list[PeerId], list[PeerId]]:
         """Exactly ``peers`` are registered; gives back who is new and who is gone."""
         # In their order: a set's differs from process to process, and a simulation shall replay in another one.
         wanted = {peer: None for peer in peers if peer != self.me}
@@ -106,7 +116,12 @@ class Roster:
         for peer in new:
             self._entries[peer] = RosterEntry(peer=peer, allowed_s=now_s)
         self._all = list(self._entries.values())
+        self._organisations = organisations
+        self._organisations_for_death = max(2, accusers_for_death(len(self._organisations_of((self.me, *wanted)))))
         return new, gone
+
+    def _organisations_of(self, peers: Iterable[PeerId]) -> set[str]:
+        return {self._organisations.get(peer, "") for peer in peers}
 
     def sample(self, rng: random.Random, count: int, fits: Callable[[RosterEntry], bool]) -> list[PeerId]:
         """Up to ``count`` random members that fit. Among many it draws rather than look at all: it is done 5 times a second."""
@@ -126,6 +141,19 @@ class Roster:
     def accusers_for_death(self) -> int:
         """k: as many as the registry wants for a down mark."""
         return accusers_for_death(self.size)
+
+    def is_dead(self, entry: RosterEntry) -> bool:
+        """True if k members say so, and no single other organisation can have made it look so to this member.
+
+        With a connection, its own ping has to have failed. Without one, the accusers have to include its own organisation, or
+        several: a majority and at most DEATH_ACCUSERS_MAX.
+        """
+        if len(entry.deaths) < self.accusers_for_death:
+            return False
+        if entry.link == "up":
+            return entry.direct == "silent"
+        accusing = self._organisations_of((*entry.suspects, *entry.deaths))
+        return self._organisations.get(self.me, "") in accusing or len(accusing) >= self._organisations_for_death
 
     def living(self) -> int:
         """Members believed to be up, this one included."""
@@ -173,7 +201,10 @@ class Roster:
         if entry.state in (PeerState.LEFT, PeerState.DEAD):
             return False
         known = entry.suspects if claim.kind == "suspect" else entry.deaths
-        return author not in known and len(known) < ACCUSERS_MAX
+        if author in known or len(known) < ACCUSERS_MAX:
+            return author not in known
+        accusing = self._organisations_of(known)
+        return len(accusing) < DEATH_ACCUSERS_MAX and self._organisations.get(author, "") not in accusing
 
     def testimony(self) -> tuple[Signed, ...]:
         """Everything known, as its authors signed it: each subject's own claim before its accusations."""

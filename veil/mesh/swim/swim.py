@@ -6,12 +6,13 @@ incarnations) and never goes back. Randomness is injected, so that a simulation 
 
 SWIM: Das, Gupta, Motivala 2002. Lifeguard: Dadgar, Phillips, Currey 2017. Departures: claims are signed
 (:mod:`veil.mesh.swim.roster`); a member that hears of a suspicion checks for itself before it joins in, so that k accusers
-are k observations; and who learns that somebody is not what it was tells others at once, not with the next gossip.
+are k observations; a member pings an accused one itself before it believes them; and who learns that somebody is not what it was
+tells others at once, not with the next gossip.
 """
 
 import math
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from veil.errors import LimitExceeded
@@ -108,7 +109,7 @@ class Swim:
         entry = self.roster.get(sender)
         if entry is None or self._left:
             return []
-        entry.met = True
+        entry.met, entry.direct = True, "heard"
         for signed in frame.claims:
             self._hear(signed, now_s)
         if frame.kind in ("ack", "nack"):
@@ -121,9 +122,9 @@ class Swim:
             self._give_all(sender, "push")
         return self._drain(now_s)
 
-    def allow(self, peers: Iterable[PeerId], now_s: float) -> list[Effect]:
-        """Exactly these are registered from now on."""
-        _, gone = self.roster.allow(peers, now_s)
+    def allow(self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str] | None = None) -> list[Effect]:
+        """Exactly these are registered from now on. Those without one of ``organisations``, this member too, count as one."""
+        _, gone = self.roster.allow(peers, now_s, organisations or {})
         for peer in gone:
             self._news.forget(peer)
         self._prober.reset_rotation()
@@ -133,7 +134,7 @@ class Swim:
         """A connection to ``peer`` was made: exchange everything, which is how a member joins. The smaller ID begins."""
         entry = self.roster.get(peer)
         if entry is not None and not self._left:
-            entry.link = "up"
+            entry.link, entry.direct = "up", "heard"
             if self._me < peer:
                 self._give_all(peer, "pull")
         return self._drain(now_s)
@@ -207,6 +208,9 @@ class Swim:
             entry.renew(claim, signed)
         else:
             self._count_accusation(entry, claim, author, signed, now_s)
+        self._tell_change(entry, before, now_s)
+
+    def _tell_change(self, entry: RosterEntry, before: Member, now_s: float) -> None:
         if entry.member() != before:
             self._effects.append(MemberChange(entry.member()))
         if entry.state is not before.state or not before.incarnation:
@@ -214,9 +218,8 @@ class Swim:
 
     def _count_accusation(self, entry: RosterEntry, claim: Statement, author: PeerId, signed: Signed, now_s: float) -> None:
         (entry.suspects if claim.kind == "suspect" else entry.deaths)[author] = signed
-        if len(entry.deaths) >= self.roster.accusers_for_death:
-            entry.state = PeerState.DEAD
-            entry.suspicion = None
+        if self.roster.is_dead(entry):
+            entry.state, entry.suspicion = PeerState.DEAD, None
             return
         accusers = len(entry.suspects.keys() | entry.deaths.keys())
         if entry.suspicion is None:
@@ -226,10 +229,34 @@ class Swim:
             entry.suspicion = Suspicion(
                 since_s=now_s, shortest_s=shortest_s, longest_s=longest_s, confirmations_wanted=wanted, accusers=accusers
             )
+            self._watch(entry, entry.suspicion, now_s)
         entry.suspicion.accusers = accusers
         self._await_end(entry, entry.suspicion)
-        if author != self._me and self._me not in entry.suspects and self._rng.random() < CONFIRMERS / self.roster.linked():
+        may_confirm = author != self._me and self._me not in entry.suspects
+        if may_confirm and (self._rng.random() < CONFIRMERS / self.roster.linked() or entry.link != "up"):
             self._prober.probe(entry, now_s)
+
+    def _watch(self, entry: RosterEntry, suspicion: Suspicion, now_s: float) -> None:
+        """Pings a suspected member until it refutes or is silent. It begins with the suspicion, so it delays no death.
+
+        The ping carries the accusations. No other member's ack counts for it, and its failure accuses nobody.
+        """
+
+        def look(now_s: float) -> None:
+            if entry.suspicion is not suspicion or self._left:
+                return
+            before = entry.member()
+            entry.direct = "silent" if entry.direct == "asked" else entry.direct
+            if self.roster.is_dead(entry):
+                entry.state, entry.suspicion = PeerState.DEAD, None
+                self._tell_change(entry, before, now_s)
+            else:
+                self._watch(entry, suspicion, now_s)
+
+        if entry.link == "up" and entry.direct == "heard":
+            entry.direct = "asked"
+            self._send(entry.peer, SwimFrame(kind="ping"))
+        self._timers.at(now_s + self.awareness.scale(self._preset.probe_timeout_s), look)
 
     def _refute(self, claim: Statement, signed: Signed, now_s: float) -> None:
         """An accusation, or a claim of an earlier life of this member: outbid it."""
@@ -334,6 +361,7 @@ class Swim:
         for entry in self.roster:
             if entry.suspicion is not None:
                 entry.suspicion.forgive(lateness_s)
+                entry.direct = "heard"
 
     def _drain(self, now_s: float) -> list[Effect]:
         """What is to be done; while there is news, gossip goes on, more slowly from a member in bad health."""

@@ -32,6 +32,17 @@ def tell(network, signed: Signed) -> None:
     network.carry_out(receiver, network.swims[receiver].receive(network.peers[4], frame, network.now_s))
 
 
+def unmet(network):
+    """Returns member 1, to which member 0 has no connection: it has to go by what others say."""
+    network.swims[network.peers[0]].roster.get(network.peers[1]).link = "none"
+    return network.peers[1]
+
+
+def call_dead(network, victim, accusers) -> None:
+    for accuser in accusers:
+        tell(network, signed_by(network, accuser, kind="dead", peer=victim, incarnation=incarnation_of(network, victim)))
+
+
 def signed_by(network, liar: Signatory, **claim: object) -> Signed:
     return liar.sign(Statement(**claim))  # type: ignore[arg-type]
 
@@ -61,7 +72,7 @@ def test_an_incarnation_far_ahead_of_the_clock_is_refused(network, monkeypatch, 
 
 @pytest.mark.parametrize("defended", [True, False])
 def test_one_liar_cannot_kill(network, monkeypatch, defended):
-    victim = network.peers[1]
+    victim = unmet(network)
     if not defended:
         monkeypatch.setattr(roster, "DEATH_ACCUSERS_MAX", 1)
     lie = signed_by(network, network.signatories[4], kind="dead", peer=victim, incarnation=incarnation_of(network, victim))
@@ -98,13 +109,66 @@ def test_the_votes_of_one_accuser_count_once(network):
 
 
 def test_k_accusers_are_a_death(network):
-    victim = network.peers[1]
-    for accuser in network.signatories[2:5]:
-        tell(
-            network,
-            signed_by(network, accuser, kind="dead", peer=victim, incarnation=incarnation_of(network, victim)),
-        )
+    victim = unmet(network)
+    call_dead(network, victim, network.signatories[2:5])
     assert network.seen(network.peers[0], victim) is PeerState.DEAD
+
+
+@pytest.mark.parametrize(("organisations", "dead"), [("abccc", False), ("aaccc", False), ("abacc", True), ("abbcc", True)])
+def test_without_a_connection_it_takes_several_organisations_or_the_own(network, organisations, dead):
+    network.organise(organisations)
+    victim = unmet(network)
+    call_dead(network, victim, network.signatories[2:5])
+    assert (network.seen(network.peers[0], victim) is PeerState.DEAD) is dead
+
+
+def test_one_organisation_cannot_crowd_out_the_accusers_of_others(simulate):
+    network = simulate(roster.ACCUSERS_MAX + 4, settled=True)
+    network.organise("abb" + "c" * (roster.ACCUSERS_MAX + 1))
+    victim = unmet(network)
+    call_dead(network, victim, network.signatories[3:])
+    assert network.seen(network.peers[0], victim) is PeerState.SUSPECT
+    call_dead(network, victim, network.signatories[2:3])
+    assert network.seen(network.peers[0], victim) is PeerState.DEAD
+
+
+@pytest.mark.parametrize("defended", [True, False])
+@pytest.mark.parametrize("organisations", ["abccc", "abcde", "aaaaa"])
+def test_a_member_that_reaches_the_accused_never_holds_it_dead(network, monkeypatch, organisations, defended):
+    network.organise(organisations)
+    if not defended:
+        monkeypatch.setattr(roster.Roster, "is_dead", lambda self, entry: len(entry.deaths) >= self.accusers_for_death)
+    for _ in range(20):
+        call_dead(network, network.peers[1], network.signatories[2:5])
+        network.run(0.3)
+    assert (network.deaths() == []) is defended
+
+
+def test_a_member_that_was_lied_to_early_sees_the_death_by_its_own_ping(network):
+    victim = network.peers[1]
+    network.down.add(victim)
+    call_dead(network, victim, network.signatories[2:5])
+    assert network.seen(network.peers[0], victim) is PeerState.SUSPECT
+    network.run(network.preset.probe_timeout_s + 0.01)
+    assert network.seen(network.peers[0], victim) is PeerState.DEAD
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("killed", [True, False])
+@pytest.mark.parametrize("organisations", ["aaaaaaaaaaaa", "aaaaaaaaaabc", "abcdefghijkl", "aaaaaaaaaaab"])
+def test_a_real_death_is_seen_as_fast_as_by_counting_nodes(simulate, monkeypatch, organisations, killed):
+    def seconds() -> float:
+        network = simulate(len(organisations), settled=True)
+        network.organise(organisations)
+        network.run(len(organisations))
+        victim, since_s = network.peers[-1], network.now_s
+        (network.kill if killed else network.down.add)(victim)
+        assert network.run(20, lambda: network.states(victim) == {PeerState.DEAD})
+        return network.now_s - since_s
+
+    took_s = seconds()
+    monkeypatch.setattr(roster.Roster, "is_dead", lambda self, entry: len(entry.deaths) >= self.accusers_for_death)
+    assert took_s <= seconds() + 0.01
 
 
 def test_a_replayed_alive_claim_does_not_raise_the_dead(network):
