@@ -1,15 +1,24 @@
 """Says what a dealer knows of another that does not do its part, and what the operator does next.
 
 Silence proves nothing: the other dealer may be down, or be waiting for a third. So these are reports, and the seeds stay.
+
+But a cheat that sees the pick go against it can only stop, and a new attempt would be its new chance. So from its own coin to the
+end of its checks a dealer has all others on record as stopped. :func:`record_stop` narrows that down to those that it misses.
 """
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 
 from veil.ceremony.joint.attempt import CeremonyAttempt
 from veil.ceremony.joint.failures import GIVE_UP, DealerLeft, DealersMissing
+from veil.ceremony.joint.files import CeremonyFiles
+from veil.ceremony.joint.posts import AttemptPosts
 from veil.ceremony.joint.steps import owed
 from veil.ceremony.joint.terms import DealerNames, listed
+from veil.ceremony.joint.transcript import DealerTranscript
+from veil.errors import LimitExceeded, Unavailable, Untrusted
+from veil.types import PeerId
 from veil.wire.peers.joint_ceremony import CeremonyStep
 
 _KNOWN = {
@@ -59,6 +68,25 @@ def absence(
     )
 
 
+async def record_stop(files: CeremonyFiles, transcript: DealerTranscript, posts: AttemptPosts) -> list[PeerId]:
+    """Records and returns the dealers that may be escaping a check by this stop; none at a step where no cheat can.
+
+    They are those that this dealer misses, and those that these wait for. If it misses none, it has stopped its own checks.
+    """
+    attempt, step = transcript.attempt, transcript.last
+    if step is None or step.kind not in _KNOWN:
+        return []
+    missing = transcript.lacking(step)
+    suspects = set(missing or attempt.dealers)
+    for dealer in missing:
+        with suppress(Unavailable, LimitExceeded, Untrusted):
+            notice = await posts.notice(dealer)
+            suspects.update(notice.waits_for if notice else ())
+    peers = [attempt.peers[dealer] for dealer in attempt.dealers if dealer in suspects and dealer != transcript.me]
+    files.save_stops(attempt.name, peers)
+    return peers
+
+
 def advice(attempt: CeremonyAttempt, step: CeremonyStep, missing: str) -> str:
     """Returns how to go on after an attempt that is given up while ``missing`` owe their part of ``step``."""
     if step.kind in _SIGNED:
@@ -69,8 +97,8 @@ def advice(attempt: CeremonyAttempt, step: CeremonyStep, missing: str) -> str:
     if step.kind not in _KNOWN:
         return "Then begin a new ceremony"
     return (
-        f"Then go on without {missing}: a cheat stops at exactly this point, and each new attempt would give it another chance "
-        f"of 1 in {attempt.terms.runs}"
+        f"Then go on without {missing}, which this node refuses from then on: a cheat stops at exactly this point, and each new "
+        f"attempt would give it another chance of 1 in {attempt.terms.runs}"
     )
 
 

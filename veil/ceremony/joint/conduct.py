@@ -8,11 +8,19 @@ from typing import Literal
 
 from veil.ceremony.committee import Committee
 from veil.ceremony.epoch_files import check_empty, load_epoch
-from veil.ceremony.joint.absence import advice
+from veil.ceremony.joint.absence import advice, record_stop
 from veil.ceremony.joint.attempt import SEED_BYTES, CeremonyAttempt, hello_of
 from veil.ceremony.joint.court import CheatProven
 from veil.ceremony.joint.dealer import JointDealer
-from veil.ceremony.joint.failures import GIVE_UP, CeremonyEnded, DealerCheated, TermsDiffer
+from veil.ceremony.joint.failures import (
+    GIVE_UP,
+    CeremonyEnded,
+    DealerCheated,
+    DealerLeft,
+    DealerRefused,
+    DealersMissing,
+    TermsDiffer,
+)
 from veil.ceremony.joint.files import CeremonyFiles
 from veil.ceremony.joint.mathematics import RunMathematics
 from veil.ceremony.joint.meeting import HELLO, DealersMeeting, greet
@@ -57,7 +65,8 @@ def own_files(site: DealerSite) -> Iterator[CeremonyFiles]:
 async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) -> None:
     """Finishes the end of an attempt that a kill has cut short.
 
-    Raises DealerCheated if there is evidence against one of ``names``: a new attempt would give that dealer a new chance.
+    Raises DealerCheated if there is evidence against one of ``names``, and DealerRefused if one has stopped after the pick of an
+    earlier attempt: a new attempt would give that dealer a new chance.
     """
     transcript, proofs = _transcript(site, files), files.evidence()
     for evidence in proofs.values():
@@ -68,6 +77,14 @@ async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) ->
     for path, evidence in proofs.items():
         if evidence.cheat in names:
             raise _cheated(evidence, path, names)
+    unfinished = transcript.attempt.name if transcript else None
+    if stops := {dealer: paths for dealer in names if (paths := files.stops_of(dealer, besides=unfinished))}:
+        who, records = listed(names, stops), " ".join(str(path) for paths in stops.values() for path in paths)
+        raise DealerRefused(
+            f"an earlier ceremony with {who} ended after the pick, before the runs were checked: that is how a cheat escapes",
+            stops,
+            hint=f"hold the ceremony without {who}. If you accept that a cheat gets one more chance, delete {records}",
+        )
 
 
 async def conduct(site: DealerSite, files: CeremonyFiles, task: DealerTask, random: Random) -> KeyEpoch:
@@ -93,6 +110,9 @@ async def conduct(site: DealerSite, files: CeremonyFiles, task: DealerTask, rand
         await dealer.deal()
     except CheatProven as proven:
         raise await _convict(site, files, transcript, proven, task.names) from None
+    except (DealersMissing, DealerLeft):
+        await record_stop(files, transcript, AttemptPosts(site, transcript.attempt))
+        raise
     except CeremonyEnded:
         await _close(site, files, transcript, "left")
         raise
@@ -113,9 +133,10 @@ async def give_up(site: DealerSite) -> Epoch | None:
             files.discard()
             await drop_payloads(site.post)
         else:
-            if transcript.last and (lacking := transcript.lacking(transcript.last)):
-                missing = listed({}, (transcript.attempt.peers[dealer] for dealer in lacking))
-                site.progress.note(f"Tell the other operators. {advice(transcript.attempt, transcript.last, missing)}")
+            attempt, step = transcript.attempt, transcript.last
+            stopped = await record_stop(files, transcript, AttemptPosts(site, attempt))
+            if step and (missing := stopped or [attempt.peers[dealer] for dealer in transcript.lacking(step)]):
+                site.progress.note(f"Tell the other operators. {advice(attempt, step, listed({}, missing))}")
             await _close(site, files, transcript, "left")
         return Epoch(secrets.terms.epoch) if secrets else None
 
@@ -181,6 +202,7 @@ async def _close(
     """Posts the last notice, with an accusation if ``last_word`` is one, and deletes the seeds and the payloads."""
     posts = AttemptPosts(site, transcript.attempt)
     if isinstance(last_word, Signed):
+        files.save_stops(transcript.attempt.name, ())  # the evidence names the cheat
         await posts.put_accusation(last_word)
     waits_for = transcript.lacking(transcript.last) if transcript.last else []
     await posts.put_notice(transcript, waits_for=waits_for, state="accusing" if isinstance(last_word, Signed) else last_word)

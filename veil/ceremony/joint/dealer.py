@@ -113,6 +113,8 @@ class JointDealer:
                 others,
                 hint="no run was picked. Compare the block with the other operators, and begin a new ceremony",
             )
+        if self.transcript.said(CHECKED) is None:  # this coin tells the pick; however the attempt ends, that is on record
+            self.files.save_stops(self._attempt.name, set(self._attempt.peers) - {self.site.identity.peer_id})
         return RunPick(self._attempt.kept(await self._lockstep.announce(COIN, self.secrets.coin)), block, block_hash)
 
     async def _hash_of(self, block: int, *, named_by: int) -> bytes:
@@ -147,6 +149,7 @@ class JointDealer:
             with self.site.progress.step(f"run {runs[checked] + 1} checked ({checked + 1} of {len(runs)})"):
                 await self._court.examine("deviation", [*self.transcript.of_run(runs[checked]), *openings])
             self.files.save_checked(checked + 1)
+        self.files.save_stops(self._attempt.name, ())
         with self.site.progress.step("all dealers have checked the opened runs"):
             await self._lockstep.announce(CHECKED)
 

@@ -8,6 +8,7 @@ DealersMissing    kept        goes on
 DealerLeft        kept        fails again, until the operator gives up
 CeremonyEnded     deleted     begins a new attempt
 DealerCheated     deleted     fails again, while it names the cheat
+DealerRefused     none yet    fails again, while it names that dealer
 ================  ==========  ========================================
 """
 
@@ -41,6 +42,10 @@ class DealerLeft(DealersFailed, Refused):
 
 class CeremonyEnded(DealersFailed, Refused):
     """The dealers disagree so that the attempt cannot go on, and nothing proves who is wrong."""
+
+
+class DealerRefused(DealersFailed, Refused):
+    """An earlier attempt with these dealers ended after the pick, before their runs were checked."""
 
 
 class DealerCheated(DealersFailed, Untrusted):

@@ -10,6 +10,7 @@
     attempt/epoch/       the signed epoch, until all dealers have it
     finished             which terms gave which epoch, the last time
     evidence/NAME        the proof of a cheat
+    stopped/PEER.NAME    empty: that dealer may have escaped the checks of that attempt by stopping
 
 Every file is written whole or not at all, is synced before the dealer acts on it, and only its owner can read it.
 """
@@ -18,14 +19,15 @@ import fcntl
 import os
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import count, takewhile
 from pathlib import Path
 
 from veil.durable import make_folder, replace_file, sync_folder
 from veil.errors import ConfigInvalid, Conflict, WireInvalid
-from veil.types import Epoch
+from veil.identity import peer_id_text
+from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import M, Message, decode, encode
 from veil.wire.peers.joint_ceremony import AgreedHellos, CheatEvidence, DealerSeeds, StepRecord
 
@@ -99,6 +101,24 @@ class CeremonyFiles:
         _write(path := self._directory / "evidence" / name, evidence)
         return path
 
+    def stops_of(self, dealer: PeerId, *, besides: Digest | None) -> list[Path]:
+        """Returns the records of the attempts in which ``dealer`` has stopped, but for the attempt of the name ``besides``."""
+        paths = sorted((self._directory / "stopped").glob(f"{peer_id_text(dealer)}.*"))
+        return [path for path in paths if besides is None or path != self._stop(dealer, besides)]
+
+    def save_stops(self, attempt: Digest, dealers: Iterable[PeerId]) -> None:
+        """Makes exactly ``dealers`` those that have stopped in an attempt. A kill meanwhile leaves more of them, never fewer."""
+        folder, wanted = self._directory / "stopped", {self._stop(dealer, attempt) for dealer in dealers}
+        present = set(folder.glob(f"[!.]*.{attempt.hex()[:16]}"))
+        for path in sorted(wanted - present):
+            replace_file(path, b"")
+        for path in present - wanted:
+            path.unlink()
+            sync_folder(folder)
+
+    def _stop(self, dealer: PeerId, attempt: Digest) -> Path:
+        return self._directory / "stopped" / f"{peer_id_text(dealer)}.{attempt.hex()[:16]}"
+
     def idle_s(self) -> float:
         """Returns how long ago the attempt last got on."""
         return time.time() - self._attempt.stat().st_mtime
@@ -128,7 +148,10 @@ def unfinished_epoch(directory: Path) -> Epoch | None:
 
 
 def forget_abandoned(directory: Path, *, older_than_s: float) -> bool:
-    """Deletes an attempt that no command has worked on for so long, and says whether it did. Evidence stays. Raises OSError."""
+    """Deletes an attempt that no command has worked on for so long, and says whether it did. Raises OSError.
+
+    Evidence and the records of stops stay.
+    """
     files = CeremonyFiles(directory)
     try:
         if files.idle_s() <= older_than_s:

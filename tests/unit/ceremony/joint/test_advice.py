@@ -36,6 +36,7 @@ async def test_a_cheat_that_drives_an_honest_dealer_out_after_the_pick_is_left_o
     at_anna, _ = await table.run(anna, cleo)
     assert_names(at_anna, DealerLeft if gives_up else DealersMissing, bert, saying="go on without bert")
     assert "Leave out cleo too" in at_anna.hint
+    assert anna.files.stops_of(cleo.peer, besides=None)
 
 
 async def test_a_dealer_is_never_advised_to_leave_itself_out(tmp_path: Path) -> None:
