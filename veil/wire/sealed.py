@@ -72,6 +72,7 @@ def new_content_key() -> Secret:
     return Secret(random(SecretBox.KEY_SIZE))
 
 
+# Many arguments: they are the fields of the part, before they are sealed.
 def make_part(
     plaintext: bytes,
     key: Secret,

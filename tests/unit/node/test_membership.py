@@ -80,6 +80,7 @@ async def test_exactly_the_proven_active_and_cordoned_may_connect(world: World, 
     world.register(unproven, proven=False)
     await made.sync()
     assert {member.peer for member in world.mesh.members()} == {world.identity.peer_id, world.other.peer_id, cordoned.peer_id}
+    assert world.mesh.organisations == dict.fromkeys((world.other.peer_id, cordoned.peer_id), OPERATOR)
     world.register(world.other, name="node-2", status="Gone")
     await made.sync()
     assert not world.mesh.allows(world.other.peer_id)
@@ -144,7 +145,7 @@ async def test_bootstrap_says_where_a_registered_peer_is_and_lets_nobody_in(worl
     texts = [f"/ip4/10.9.9.9/tcp/1/p2p/{peer_id_text(peer)}" for peer in (world.other.peer_id, stranger.peer_id)]
     made, _, _ = membership(world, tmp_path, bootstrap=parse_bootstrap(texts))
     allowed: dict[PeerId, object] = {}
-    world.mesh.allow = allowed.update  # type: ignore[method-assign,assignment]
+    world.mesh.allow = lambda peers, organisations: allowed.update(peers)  # type: ignore[method-assign,assignment]
     world.register(world.other, name="node-2")
     await made.sync()
     assert allowed == {world.other.peer_id: ("/ip4/10.0.0.1/tcp/1", "/ip4/10.9.9.9/tcp/1")}
@@ -154,7 +155,7 @@ async def test_bootstrap_says_where_a_registered_peer_is_and_lets_nobody_in(worl
 async def test_an_address_of_the_own_machine_is_a_peers_on_a_dev_chain_alone(world: World, tmp_path: Path, local: bool) -> None:
     made, _, _ = membership(world, tmp_path, local=local)
     allowed: dict[PeerId, object] = {}
-    world.mesh.allow = allowed.update  # type: ignore[method-assign,assignment]
+    world.mesh.allow = lambda peers, organisations: allowed.update(peers)  # type: ignore[method-assign,assignment]
     world.register(world.other, name="node-2", addresses=("/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1"))
     await made.sync()
     assert allowed == {world.other.peer_id: ("/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1")[not local :]}

@@ -6,7 +6,7 @@ from functools import partial
 from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
-from veil.node.instances.present_sessions import PresentSessions
+from veil.node.instances.present_replicas import PresentReplicas
 from veil.node.parts.circles import Circles, Duty
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
@@ -42,7 +42,7 @@ class PeerProtocols:
 def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: Circles) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
     identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
-    note, sessions = partial(_note_session, state), PresentSessions(agent.sessions, state.projection)
+    note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, state.projection)
     return PeerProtocols(
         down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
         viewing=Viewing(
@@ -62,16 +62,16 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             bindings=placement.bindings,
             verify=base.chain.verify_placement,
         ),
-        logs=MeshLogs(identity=identity, mesh=mesh, sessions=sessions, access=access, random=base.random),
-        execs=MeshExecs(identity=identity, mesh=mesh, sessions=sessions, access=access, random=base.random, note=note),
+        logs=MeshLogs(identity=identity, mesh=mesh, sessions=present, access=access, random=base.random),
+        execs=MeshExecs(identity=identity, mesh=mesh, sessions=present, access=access, random=base.random, note=note),
         use=MeshUse(
             identity=identity,
             mesh=mesh,
             access=access,
-            measuring=work.hosting.meter,
+            measuring=present,
             disk=DiskScans(agent.disk_bytes, base.clock),
         ),
-        words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=agent.words, reports=state.reports),
+        words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=present.words, reports=state.reports),
         rounds=MeshRounds(
             identity=identity, mesh=mesh, view=state.view, noted=placement.rounds_of, coordinators=placement.coordinators_of
         ),

@@ -1,7 +1,7 @@
 """An account that takes a deleted namespace's name gets nothing of what was sealed, stored or run under it."""
 
 from dataclasses import dataclass, replace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -12,7 +12,7 @@ from veil.api.targets import Options, parse_target
 from veil.errors import NotFound, Untrusted
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.instances.claims import kept_data
-from veil.node.instances.present_sessions import PresentSessions
+from veil.node.instances.present_replicas import PresentReplicas
 from veil.node.instances.replicas import desired_instances
 from veil.objects.contents import Contents
 from veil.store.journal import Binding
@@ -104,9 +104,11 @@ async def test_the_next_owner_mounts_no_held_data_and_enters_no_replica_that_is_
         assert left.mounts[0].partition("/")[0] not in kept_data(there).homes
         own = replace(left.bound, generation=Generation(home.store.get("Workload", "default", "web")["metadata"]["generation"]))
         assert home.mounts(own, 1) not in (None, left.mounts)
-        agent = Mock()
-        sessions = PresentSessions(agent, there)
-        assert sessions.logs(own.key, LogOptions()) is agent.logs.return_value
+        both = dict.fromkeys((left.bound.key, own.key), ("Error", "its last line"))
+        agent, meter = Mock(words=lambda: both), Mock(used=AsyncMock(return_value=[Mock(key=key) for key in both]))
+        sessions = PresentReplicas(agent, meter, there)
+        assert list(sessions.words()) == [one.key for one in await sessions.used([WEB])] == [own.key]
+        assert sessions.logs(own.key, LogOptions()) is agent.sessions.logs.return_value
         with pytest.raises(NotFound):
             sessions.logs(left.bound.key, LogOptions())
         with pytest.raises(NotFound):

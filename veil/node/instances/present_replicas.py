@@ -3,21 +3,31 @@
 Such a replica may still be ending, with its Secrets, its data and its log.
 """
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 
-from veil.agent.ports import SessionSource
+from veil.agent.machine.use import Used
+from veil.agent.ports import InstanceRunner, UseMeter
 from veil.errors import NotFound
 from veil.runtime.ports import ExecSession
 from veil.store.projection import Projection
-from veil.types import LogOptions, ReplicaKey
+from veil.types import LogOptions, ObjectId, ReplicaKey
 
 
-class PresentSessions:
-    """Implements :class:`veil.agent.ports.SessionSource` for the replicas of each namespace's present life."""
+class PresentReplicas:
+    """Implements SessionSource and UseMeter (:mod:`veil.agent.ports`) for the replicas of each namespace's present life."""
 
-    def __init__(self, sessions: SessionSource, projection: Projection) -> None:
-        self._sessions = sessions
+    def __init__(self, agent: InstanceRunner, meter: UseMeter, projection: Projection) -> None:
+        self._agent = agent
+        self._sessions = agent.sessions
+        self._meter = meter
         self._projection = projection
+
+    def words(self) -> dict[ReplicaKey, tuple[str, str]]:
+        """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""
+        return {key: said for key, said in self._agent.words().items() if not self._projection.is_outlived(key)}
+
+    async def used(self, objects: Collection[ObjectId]) -> list[Used]:
+        return [one for one in await self._meter.used(objects) if not self._projection.is_outlived(one.key)]
 
     def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         return self._sessions.logs(self._present(key), options)
