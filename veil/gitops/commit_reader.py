@@ -119,7 +119,7 @@ class CommitReader(Generic[R]):
 
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
         """Returns what the commit describes, each object tried out. One that is wrong stops all. Raises ManifestInvalid."""
-        uid, reading = source["metadata"]["uid"], read_as(source)
+        uid, reading = source["metadata"]["uid"], _kept_as(source)
         known = self._commits.get(uid)
         if known is not None and (known.commit, known.reading) == (resolved.commit, reading):
             return known
@@ -172,7 +172,7 @@ class CommitReader(Generic[R]):
         else:
             other = {**other, "spec": {**other["spec"], "credentials": source["spec"].get("credentials") or {}}}
         known = self._commits.get(other["metadata"]["uid"])
-        if known is not None and (known.commit, known.reading) == (resolved.commit, read_as(other)):
+        if known is not None and (known.commit, known.reading) == (resolved.commit, _kept_as(other)):
             return frozenset(known.objects)
         return frozenset(identity_of(_in_namespace(one.obj, where)) for one in (await self._git.read(other, resolved)).objects)
 
@@ -181,6 +181,11 @@ def read_as(source: Obj) -> str:
     """Returns a digest of what besides the commit decides what is read."""
     spec = source["spec"]
     return digest_of([spec.get("path", ""), spec.get("ignore") or [], spec.get("verify")])
+
+
+def _kept_as(source: Obj) -> str:
+    """A writer chooses its source's uid, and its server the commit's name. So a kept commit names repository and namespace."""
+    return digest_of([read_as(source), source["spec"].get("url"), source["metadata"]["namespace"]])
 
 
 def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity, tuple[Obj, Described]]:
