@@ -237,6 +237,12 @@ class NodeSettings:
         Path,
         None,
     )
+    key_epochs: str = _setting(
+        "VEIL_KEY_EPOCHS",
+        "which key epochs the node uses; any: it consents to all that KEY_ADMIN publishes, and so trusts that account fully",
+        value.one_of("consented", "any"),
+        "consented",
+    )
     api_listen: str = _setting("VEIL_API_LISTEN", "host:port of the API (TLS, bearer token)", str, "127.0.0.1:0")
     api_names: tuple[str, ...] = _setting(
         "VEIL_API_NAMES",

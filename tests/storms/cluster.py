@@ -216,6 +216,7 @@ def _configure(cluster: Cluster, member: _Member, admin: RegistryChain, preset: 
             "VEIL_CONTRACT_ADDRESS": admin.registry,
             "VEIL_LIBP2P_LISTEN": f"/ip4/{machine.cable.wire.address}/tcp/{MESH_PORT}",
             "VEIL_PRESET": preset,
+            "VEIL_KEY_EPOCHS": "any",
             "VEIL_FINALITY": "latest",
             "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
             "VEIL_CONTAINERD_SNAPSHOTTER": daemon.snapshotter,

@@ -81,6 +81,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "/veil/swim/1": (Content.PUBLIC,),
     "/veil/wanted/1": TAKEN,
     # about the cluster
+    "epoch-consents/1": (Content.PUBLIC,),
     "kept/1": (Content.PUBLIC,),
     "mark-down/1": (Content.PUBLIC,),
     "service-door/1": (Content.PUBLIC,),

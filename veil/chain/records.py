@@ -14,6 +14,9 @@ from veil.types import Address, Digest, PeerId
 from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch
 
+ASK_FREELY = "ASK_FREELY"
+"""The registry's role of accounts whose workloads may ask any node alone, and as often as they like."""
+
 
 def role_id(name: str) -> bytes:
     """Returns a role's 32 bytes on chain, of its name or of ``0x`` and 64 digits; ``DEFAULT_ADMIN_ROLE`` is the one over all

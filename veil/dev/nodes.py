@@ -55,7 +55,7 @@ def start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
     command = [sys.executable, "-m", "veil", "node", "run", "--dir", str(layout.node(name))]
     (copies := layout.root / "backups").mkdir(mode=0o700, exist_ok=True)
     settings = (layout.node(name) / ENV_FILE).read_text()
-    defaults = {"VEIL_HOST_PORTS": HOST_PORTS, "VEIL_BACKUP_FOLDERS": str(copies)}
+    defaults = {"VEIL_HOST_PORTS": HOST_PORTS, "VEIL_BACKUP_FOLDERS": str(copies), "VEIL_KEY_EPOCHS": "any"}
     given = {key: value for key, value in defaults.items() if f"{key}=" not in settings}  # also to clusters of earlier releases
     record.put(spawn(f"{name}/node", command, log=layout.node(name) / "node.log", env=given))
     layout.save(record)

@@ -28,7 +28,7 @@ from veil.types import Address, Secret
 from veil.wire.dealers import ONE_DEALER
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 
 FUNDS_ETHER = 1000
 SUBNETS_FROM = 64
@@ -149,7 +149,7 @@ async def _chain(layout: Layout, record: ClusterRecord, members: list[_Member]) 
     layout.save(record)
     admin = RegistryChain(chain.rpc_url, contract, signer)
     await admin.start()
-    await admin.set_policy(write_policy(NEW_CLUSTER))
+    await admin.set_policy(write_policy(changed(NEW_CLUSTER, {"notice_s": 0})))  # all nodes are one person's
     return admin
 
 
@@ -189,6 +189,7 @@ def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _M
         "VEIL_CAPACITY_SHARE": f"{1 / plan.nodes:.4f}",
         "VEIL_EVALUATOR_THREADS": str(max(1, len(os.sched_getaffinity(0)) // plan.nodes)),
         "VEIL_PRESET": "dev",
+        "VEIL_KEY_EPOCHS": "any",
         "VEIL_FINALITY": "latest",
         "VEIL_GIT_PATHS": "/",
         "VEIL_GIT_HOSTS": "*",

@@ -60,7 +60,7 @@ class PolicyDrafts:
     def _settings(self, change: SettingsChange) -> tuple[Obj, bytes, bytes]:
         if not change.given:
             raise InvalidInput("nothing to change", hint="name at least one setting")
-        wanted = changed(read_policy(self._projection.policy()), change.given)
+        wanted = changed(read_policy(self._projection.announced_policy()), change.given)
         return shown(wanted), self._chain.encode("setClusterPolicy", write_policy(wanted)), b""
 
     async def _listed(self) -> ImageList:

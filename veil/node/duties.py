@@ -10,6 +10,7 @@ from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
+from veil.node.epochs.gate import CONSENTS_S
 from veil.node.hours import is_within
 from veil.node.instances.claims import LocalNode, kept_data
 from veil.node.instances.replicas import (
@@ -72,6 +73,7 @@ class Duties:
             Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
             once_caught_up(Duty.ACTING, parts.state.acting.sync, GLANCE_S),
             Periodic(Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
+            once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
             Periodic(Duty.AGENT, self._sync_agent, GLANCE_S),
             Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
             Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),

@@ -6,12 +6,13 @@ from functools import lru_cache
 
 from veil import __version__
 from veil.access.access import Access
-from veil.chain.records import role_id
+from veil.chain.records import ASK_FREELY, role_id
 from veil.errors import WireInvalid
 from veil.placement.ports import Asker
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
-from veil.store.rows import LogRow, NodeRow, ObjectRow
+from veil.store.rows import Announced, LogRow, NodeRow, ObjectRow
+from veil.store.weakening import limits_in
 from veil.types import ObjectId, PeerId, Term
 from veil.wire.forms import EXTENSIBLE_SINCE
 from veil.wire.nodes import KeyEpoch
@@ -19,9 +20,6 @@ from veil.wire.objects import KINDS, Envelope
 from veil.wire.policy import ClusterPolicy, least_version_in, read_policy, release_of, version_text
 
 log = logging.getLogger(__name__)
-
-ASK_FREELY = "ASK_FREELY"
-"""The registry's role of accounts whose workloads may ask any node alone, and as often as they like."""
 
 _ASK_FREELY_ID = role_id(ASK_FREELY)
 _DEFAULTS = ClusterPolicy()
@@ -86,7 +84,9 @@ class NodeView:
         return self._key_epoch()
 
     def policy(self) -> ClusterPolicy:
-        return _read_once(self._projection.policy()) or _DEFAULTS
+        """Returns the policy in force. Of one that this version cannot read, the limits still count."""
+        content = self._projection.policy()
+        return _read_once(content) or limits_in(content) or _DEFAULTS
 
     def reads_policy(self) -> bool:
         return _read_once(self._projection.policy()) is not None
@@ -100,7 +100,8 @@ class NodeView:
     def asker(self, object_id: ObjectId) -> Asker:
         """Names organisations only where all members count them: older ones would draw other candidates."""
         accounts = self.access.confirmed_owners(object_id[:16])
-        free = not accounts.isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
+        waiting = {row.key.decode() for row in self._projection.notices() if row.what is Announced.ASK_FREELY}
+        free = not (accounts - waiting).isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
         counted = accounts if self.policy().least_version >= EXTENSIBLE_SINCE else ()
         return Asker(accounts, free=free, organisations=frozenset(map(self._projection.organisation_of, counted)))
 

@@ -1,6 +1,37 @@
-"""Computes what Veil promises about a key epoch, each figure in one function: commands, console, members and pages all ask here."""
+"""Computes what Veil promises about a key epoch, each figure in one function: commands, console, members and pages ask here."""
 
+from collections import Counter
+from collections.abc import Callable
+from typing import NamedTuple
+
+from veil.store.projection import Projection
+from veil.types import Address, PeerId
+from veil.wire.dealers import dealers_of
+from veil.wire.nodes import KeyEpoch
 from veil.wire.policy import DECISIONS_PER_CANDIDATE, ClusterPolicy
+
+OrganisationOf = Callable[[PeerId], Address | None]
+"""Returns a node's organisation; None where that is unknown."""
+
+
+def organisation_in(projection: Projection, peer: PeerId) -> Address | None:
+    """Returns the organisation that the registry has or had for ``peer``, if the node's own key has confirmed its operator."""
+    row = projection.node(peer)
+    return row.organisation if row is not None and row.proven else None
+
+
+def organisations_to_decrypt(epoch: KeyEpoch, organisation_of: OrganisationOf) -> int:
+    """Returns the fewest organisations that hold a threshold of the epoch's shares, or all seeds of its key.
+
+    One dealer alone had all seeds. A node whose organisation is unknown may belong to any, so it counts for every coalition.
+    """
+    seats = Counter(organisation_of(PeerId(peer)) for peer in epoch.committee)
+    held, by_shares = seats.pop(None, 0), 0
+    for _, count in seats.most_common():
+        if held < epoch.threshold:
+            held, by_shares = held + count, by_shares + 1
+    by_seeds = len(set(map(organisation_of, dealers_of(epoch))) - {None})
+    return max(1, min(by_shares, by_seeds))
 
 
 def candidate_limit(policy: ClusterPolicy, *, padded: bool) -> int | None:
@@ -10,3 +41,26 @@ def candidate_limit(policy: ClusterPolicy, *, padded: bool) -> int | None:
     ``padded`` has it only if the policy sets a figure of its own.
     """
     return None if padded and policy.decisions_per_candidate == DECISIONS_PER_CANDIDATE else policy.decisions_per_candidate
+
+
+class DecisionLimit(NamedTuple):
+    """Holds one limit on the decisions of an epoch, and how much of it a member has used."""
+
+    allowed: int
+    used: int
+    what: str
+
+    @property
+    def left(self) -> int:
+        return max(0, self.allowed - self.used)
+
+
+def nearest_limit(epoch: KeyEpoch, policy: ClusterPolicy, *, padded: bool, used: int = 0, most_of_one: int = 0) -> DecisionLimit:
+    """Returns the limit that leaves the fewest decisions, after ``used`` in all and ``most_of_one`` with one candidate.
+
+    While all nodes fit into one circuit every round counts for each of them, so a candidate's limit is the whole cluster's.
+    """
+    limits = [DecisionLimit(epoch.max_decryptions, used, "decryptions")]
+    if (most := candidate_limit(policy, padded=padded)) is not None:
+        limits.append(DecisionLimit(most, most_of_one, "decisions with one candidate"))
+    return min(limits, key=lambda limit: limit.left)

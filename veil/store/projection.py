@@ -21,7 +21,19 @@ from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
 from veil.store.lives import NamespaceLife, life_from
 from veil.store.past import Past
-from veil.store.rows import BlockRow, DeletedRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow, ProjectionCursor
+from veil.store.rows import (
+    Announced,
+    BlockRow,
+    DeletedRow,
+    EpochRow,
+    ImagesRow,
+    LogRow,
+    NamespaceRow,
+    NodeRow,
+    NoticeRow,
+    ObjectRow,
+    ProjectionCursor,
+)
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.store.tables import (
     BEGUN,
@@ -35,6 +47,7 @@ from veil.store.tables import (
     MANIFESTS,
     NAMESPACES,
     NODES,
+    NOTICES,
     OBJECTS,
     ORGANISATIONS,
     OUTLIVED,
@@ -47,7 +60,7 @@ from veil.store.tables import (
     Row,
     Tables,
 )
-from veil.store.writer import Writer, block_from, namespace_from, node_from, object_from
+from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
 from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, ReplicaKey, Term
 from veil.wire.objects import Annex, Envelope
 from veil.wire.policy import STRICT_SINCE, least_version_in, release_of
@@ -383,7 +396,16 @@ class Projection:
         """The one that takes its place when it is retired, and is prepared until then."""
         return next((row for row in self.epochs()[1:] if row.active and row != self.active_epoch()), None)
 
+    def notices(self) -> tuple[NoticeRow, ...]:
+        """The weaker limits that the registry has, and that are not in force yet."""
+        return self._once(NOTICES.name, "all", lambda: tuple(map(notice_from, self._tables.scan(NOTICES))))
+
+    def announced_policy(self) -> bytes:
+        """The registry's own bytes, from which a change of the policy starts."""
+        return next((row.value for row in self.notices() if row.what is Announced.POLICY), self.policy())
+
     def policy(self) -> bytes:
+        """The one in force."""
         row = self._once(POLICY.name, "", lambda: self._tables.read(POLICY, 1))
         return row[1] if row else b""
 

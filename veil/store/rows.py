@@ -1,6 +1,7 @@
 """The rows of the projection: what the chain says, as values."""
 
 from dataclasses import dataclass, field
+from enum import StrEnum
 
 from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
 from veil.wire.nodes import NodeInfo
@@ -131,6 +132,27 @@ class EpochRow:
     epoch: Epoch
     digest: Digest
     active: bool
+
+
+class Announced(StrEnum):
+    """What a notice is about."""
+
+    POLICY = "policy"
+    DECISION_LIMIT = "decision limit"
+    ASK_FREELY = "ask freely"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NoticeRow:
+    """A weaker limit that the registry has, and that nodes apply from ``due_s`` on (:mod:`veil.chain.events.notices`).
+
+    ``key`` is the namespace or the account that it is for, and ``value`` the policy's bytes or the limit's digits.
+    """
+
+    what: Announced
+    key: bytes
+    value: bytes
+    due_s: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -54,6 +54,7 @@ IMAGES = Table("images", ("one", "root", "images"), 1)
 MANIFESTS = Table("manifests", ("name", "manifest"), 1)
 EPOCHS = Table("epochs", ("epoch", "digest", "active"), 1)
 POLICY = Table("policy", ("one", "policy"), 1)
+NOTICES = Table("notices", ("what", "key", "value", "due_s"), 2)
 LOG = Table("log", ("shard", "sequence", "root", "count", "data", "sender", "block", "term"), 2)
 ENDED = Table("ended", ("kind", "object_id", "generation"), 2)
 """The last generations of objects that were deleted, where the cluster has or had a channel; of workloads also where lives are
@@ -77,7 +78,7 @@ TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
 _OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES, OUTLIVED)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
-TABLES = {table.name: table for table in _ALL}
+TABLES = {table.name: table for table in (*_ALL, NOTICES)}
 
 _SELECT = {t.name: f"SELECT {', '.join(t.columns)} FROM {t.name}" for t in TABLES.values()}  # noqa: S608
 _FIND = {t.name: f"{_SELECT[t.name]} WHERE {t.where}" for t in TABLES.values()}

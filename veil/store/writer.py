@@ -11,7 +11,7 @@ import msgspec
 from veil.errors import HeadMismatch
 from veil.store.envelopes import leaves_data_behind
 from veil.store.lives import marks_lives, note_creation, note_policy
-from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow
+from veil.store.rows import Announced, BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, NoticeRow, ObjectRow
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
@@ -23,6 +23,7 @@ from veil.store.tables import (
     MANIFESTS,
     NAMESPACES,
     NODES,
+    NOTICES,
     OBJECTS,
     ORGANISATIONS,
     OWNER_ROLES,
@@ -277,6 +278,23 @@ class Writer:
         row = self._tables.read(POLICY, 1)
         return row is not None and reads_extensible(row[1])
 
+    def policy(self) -> bytes:
+        row = self._tables.read(POLICY, 1)
+        return bytes(row[1]) if row else b""
+
+    def notices(self) -> list[NoticeRow]:
+        return [notice_from(row) for row in self._tables.scan(NOTICES)]
+
+    def put_notice(self, row: NoticeRow) -> None:
+        self._tables.write(NOTICES, (row.what.value, row.key, row.value, row.due_s), block=self._block)
+
+    def end_notice(self, what: Announced, key: bytes) -> NoticeRow | None:
+        """Removes the notice, and returns it; None if there was none."""
+        if (row := self._tables.read(NOTICES, what.value, key)) is None:
+            return None
+        self._tables.erase(NOTICES, what.value, key, block=self._block)
+        return notice_from(row)
+
     def put_policy(self, policy: bytes) -> None:
         self._tables.write(POLICY, (1, policy), block=self._block)
         self._hourly = None
@@ -293,6 +311,11 @@ def block_from(row: Row) -> BlockRow:
     """The row of the ``blocks`` table as a value."""
     values: dict[str, Any] = dict(zip(BLOCKS.columns, row, strict=True))
     return BlockRow(**values)
+
+
+def notice_from(row: Row) -> NoticeRow:
+    """The row of the ``notices`` table as a value."""
+    return NoticeRow(what=Announced(row[0]), key=row[1], value=row[2], due_s=row[3])
 
 
 def object_from(row: Row) -> ObjectRow:

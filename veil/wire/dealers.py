@@ -69,7 +69,10 @@ def dealers_of(epoch: KeyEpoch) -> tuple[PeerId, ...]:
 
 def joint_trust(runs: int) -> str:
     """Returns what an epoch of several dealers means."""
-    return f"one honest dealer keeps the key secret, unless another cheated unnoticed, for which the chance is 1 in {runs}"
+    return (
+        "a threshold of the members can decrypt together, and so can all dealers; a dealer may also have cheated unnoticed, for "
+        f"which the chance is 1 in {runs}"
+    )
 
 
 def origin_fields(epoch: KeyEpoch) -> Obj:

@@ -22,7 +22,8 @@ DAY_S = 24 * 3600
 ADDRESS_BYTES = 20
 
 DECISIONS_PER_CANDIDATE = 512
-"""A candidate that chooses its vector well learns about one bit of the key, which has 2,048, from each decision it is part of.
+"""A candidate that chooses its vector well learns about one bit of the key, which has 2,048, from each decision it is part of,
+unless the epoch has pads (:func:`veil.placement.promises.candidate_limit`).
 With a quarter of a binary key known, what is left is as hard as a key of three quarters the dimension: some 96 of 128 bits of
 security, since that grows about linearly with the dimension at one modulus and noise."""
 
@@ -56,7 +57,11 @@ GROUPS_SINCE: Release = (0, 6, 0)
 FIRST_HAND_SINCE: Release = (0, 8, 0)
 """The first version whose nodes give a secret only on facts that they have seen themselves, and that knows organisations."""
 
-_SIGNERS = "!signers"
+NOTICE_S = 3 * DAY_S
+NOTICE_MAX_S = 30 * DAY_S
+"""How long nodes keep a limit after the registry has weakened it: by default a weekend and a day."""
+
+SIGNERS_FIELD = "!signers"
 
 
 class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8"):
@@ -82,8 +87,10 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     """What a term is counted in (:mod:`veil.store.terms`); empty for blocks."""
     least_version: tuple[UInt, UInt, UInt] = ANY_VERSION
     """The least version whose nodes take part in placement. Older nodes read no policy."""
-    signers: Annotated[tuple[TrustedSigner, ...], Meta(max_length=SIGNERS_MAX)] = field(default=(), name=_SIGNERS)
+    signers: Annotated[tuple[TrustedSigner, ...], Meta(max_length=SIGNERS_MAX)] = field(default=(), name=SIGNERS_FIELD)
     """One of them must have signed each image that starts; empty for no such rule."""
+    notice_s: Annotated[int, Meta(ge=0, le=NOTICE_MAX_S)] = NOTICE_S
+    """How long a weaker limit waits, from the least version FIRST_HAND_SINCE on (:mod:`veil.chain.events.notices`)."""
 
     @property
     def has_channel(self) -> bool:
@@ -162,7 +169,7 @@ def signers_in(content: bytes) -> tuple[TrustedSigner, ...]:
     Raises WireInvalid if there are signers that this version cannot read.
     """
     try:
-        return convert(_fields(content).get(_SIGNERS, ()), tuple[TrustedSigner, ...], builtin_types=(bytes,))
+        return convert(_fields(content).get(SIGNERS_FIELD, ()), tuple[TrustedSigner, ...], builtin_types=(bytes,))
     except ValidationError as error:
         raise WireInvalid(f"the policy's signers cannot be read: {error}", hint="update Veil on this node") from error
 
@@ -208,6 +215,8 @@ def shown(policy: ClusterPolicy) -> dict[str, Any]:
         fields["channel"] = policy.channel_address
     if any(policy.least_version):
         fields["leastVersion"] = version_text(policy.least_version)
+    if policy.notice_s != NOTICE_S:
+        fields["noticeSeconds"] = policy.notice_s
     if policy.signers:
         fields["signers"] = [signer.shown for signer in policy.signers]
     return fields

@@ -25,6 +25,7 @@ files:
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
   # 0.8.0 adds the table `deleted` in the same version: it begins empty, so that a node keeps what only this file has of objects
+  # It also adds `notices`, which stays empty until the least version is 0.8.0
   - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
@@ -32,6 +33,8 @@ files:
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal
   - { name: sealing-keys/, since: "0.7.0" }
+  # NUMBER.consent and NUMBER.accepted, as messages (veil/node/epochs/consent_files.py), and the empty file begun
+  - { name: consents/, since: "0.8.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
   # secp256k1: 64 hexadecimal digits
@@ -200,6 +203,11 @@ messages:
     veil/try-again.1: "0.8.0"
     veil/still-waiting.1: "0.8.0"
   requests between nodes:
+    veil/epoch-consent.1: "0.8.0"
+    veil/consents-question.1: "0.8.0"
+    veil/consents-answer.1: "0.8.0"
+    veil/operator-consent.1: "0.8.0"
+    veil/accepted-epoch.1: "0.8.0"
     veil/mark-down-question.1: "8b70e16"
     veil/mark-down-answer.1: "8b70e16"
     veil/audit-question.1: "b41f7ad"

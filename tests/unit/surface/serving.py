@@ -41,6 +41,7 @@ from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch, NodeInfo, labels_digest
 from veil.wire.peers.use import ContainerFigures, InstanceUse
 from veil.wire.placement.rounds import Bound, InstanceStatus, LeafBatch, Transcript
+from veil.wire.policy import ClusterPolicy
 
 NOW = "2026-01-01T00:00:00Z"
 STATUSES = (
@@ -142,7 +143,9 @@ async def _world() -> World:
     world.reports.refresh_workloads()
     parts = Mock(key_epoch=example(inspect.type_info(KeyEpoch), count(1)), decryptor=None)
     state = Condition("Registered", "Active", "NotActive", _unwell)
-    await NodeHealth(world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts)).sync()
+    await NodeHealth(
+        world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts, world.projection, ClusterPolicy())
+    ).sync()
     return world
 
 

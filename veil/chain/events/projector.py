@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from dataclasses import replace
 
+from veil.chain.events import notices
 from veil.chain.ports import (
     AccessChanged,
     Block,
@@ -133,6 +134,7 @@ def apply(change: Change, writer: Writer, cluster: ClusterId) -> None:
     match change:
         case BlockEvents(block=block, events=events, head=head):
             writer.begin_block(block.number, block.timestamp_s)
+            notices.apply_due(writer, block.timestamp_s)
             for event in events:
                 _apply_event(event, block, writer, cluster)
             row = BlockRow(
@@ -180,15 +182,15 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
             )
             writer.append_log(log_row)
         case PolicyChanged(policy=policy):
-            writer.put_policy(policy)
+            notices.set_policy(writer, policy, block.timestamp_s)
         case NamespaceOwnerChanged() | HomePeersChanged() | AccessChanged() | RightsEnded():
             _apply_ownership(event, writer)
         case DecisionLimitChanged(namespace=namespace, per_epoch=limit):
-            writer.put_namespace(replace(writer.namespace(namespace), decision_limit=limit))
+            notices.set_decision_limit(writer, namespace, limit, block.timestamp_s)
         case OrganisationChanged(operator=operator, organisation=organisation):
             writer.put_organisation(operator, organisation)
         case RoleChanged(role=role, account=account, held=held):
-            writer.put_role(role, account, held=held)
+            notices.set_role(writer, role, account, block.timestamp_s, held=held)
         case ImageRootChanged(root=root, images=images):
             writer.put_images(ImagesRow(root=root, images=images))
         case ImageCommitted(name=name, manifest=manifest):

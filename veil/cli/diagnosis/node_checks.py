@@ -49,6 +49,7 @@ ADVICE = {
     "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
     "BudgetLeft": "rotate the keys soon (docs/how-to/hold-a-ceremony.md): nothing is placed once they are spent",
+    "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
     "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
     "DiskFree": "free disk where containerd keeps images and containers; the node removes unused images from 85 % on",
@@ -83,6 +84,9 @@ ADVICE_BY_REASON = {
     "ClassUnreachable": "let other members evaluate, or hold a ceremony with another committee",
     "EvaluatorMissing": "run `veil evaluator install` on the node's machine; it then begins to evaluate within five minutes",
     "EvaluatorAway": "wait; if it stays so, see the node's log for what the evaluator printed: it needs memory",
+    "EpochNotAccepted": "ask the ceremony's dealers for the digest. If it is another, agree to nothing and warn the other "
+    "operators (docs/how-to/hold-a-ceremony.md)",
+    "NoNotice": "update all nodes, then have an administrator run `veil policy set --least-version 0.8.0 --notice-s 259200`",
     "EpochMissing": "see KeysReady",
     "NotPublished": HOW_TO_BE_DIALLED,
     "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
@@ -109,14 +113,14 @@ ADVICE_BY_REASON = {
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "KeyHolders")
+_DISPENSABLE = (_DIALLED, "KeyHolders", "LimitsKept")
 """Holds conditions without which a node does its part all the same."""
 
 _IN_CLUSTER = "RoomHeld"
 """Only a node that runs in a Kubernetes cluster has this condition."""
 _ISOLATED = "Isolated"
 
-_IN_PART = ("BySome", "LoginNotShared")
+_IN_PART = ("BySome", "LoginNotShared", "NoNotice")
 """With these reasons a condition is True, and should not be left so."""
 
 _OTHERS = "Reachable"
@@ -144,14 +148,14 @@ def findings(nodes: Sequence[Obj]) -> Iterator[CheckResult]:
 
 
 def of_next_epoch(epochs: Sequence[Obj], nodes: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Yields a doubt about the dealers of the prepared epoch: they can read demands, even if it is never activated."""
+    """Yields a doubt about the dealers of the prepared epoch: they can read demands once nodes accept it."""
     for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Next" and "mode" in one["spec"]):
         said, todo = of_dealers(spec, nodes)
         if todo:
             yield CheckResult(
                 "NextKeyDealers",
                 Level.WARN,
-                f"nodes already encrypt for the next epoch, and {said}",
+                f"nodes encrypt for the next epoch once they accept it, and {said}",
                 f"if the members have not agreed to that, have it withdrawn: `veil key retire {spec['epoch']}`",
             )
 
@@ -193,6 +197,10 @@ def _of_epoch(own: Obj, nodes: Sequence[Obj]) -> Iterator[CheckResult]:
         else f"{epoch['threshold']} of {epoch['committee']} decrypt"
     )
     said = f"epoch {epoch['epoch']}, parameter set {epoch['parameters']}, {who}"
+    if fewest := epoch.get("organisationsToDecrypt"):
+        said += (
+            f"; {fewest} organisations together can read everything" if fewest > 1 else "; one organisation can read everything"
+        )
     if epoch["mode"] == "designated":
         yield CheckResult("KeyEpoch", Level.WARN, said, "nobody checks a designated node: hold a ceremony with a committee")
     elif epoch["parameters"] == "plain":
@@ -203,6 +211,8 @@ def _of_epoch(own: Obj, nodes: Sequence[Obj]) -> Iterator[CheckResult]:
         yield CheckResult(
             "KeyEpoch", Level.WARN, said, "no member to spare: a wrong decryption goes unnoticed; use a larger committee"
         )
+    elif fewest == 1 and epoch.get("dealers"):
+        yield CheckResult("KeyEpoch", Level.WARN, said, "rotate the keys with members and dealers of different organisations")
     else:
         yield CheckResult("KeyEpoch", Level.OK, said)
     if not epoch.get("sealsMarks"):

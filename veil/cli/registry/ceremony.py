@@ -10,6 +10,7 @@ import click
 
 from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
 from veil.cli.connection import parse_duration
+from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import PATH, directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
 from veil.cli.registry.sealed_marks import OR_OPEN_MARKS, check_all_open_marks, check_committee_has_circuits
@@ -103,7 +104,8 @@ def ceremony(
     Without --dealer, this machine makes the keys alone and destroys the secret. All members trust it while the command runs:
     a program that can read its memory gets the key.
 
-    The --out directory holds no readable secret. Publish it with `veil key publish`.
+    The --out directory holds no readable secret. Publish it with `veil key publish`. The node in --dir consents to the
+    epoch, unless it newly lets one organisation decrypt alone: see `veil key consent`.
 
     The epoch seals its marks: each node opens only its own part of a decision. The command refuses that while the node in --dir
     does not know that every member of the cluster runs 0.5.0 or later, and every member of the committee 0.8.0 or later.
@@ -200,13 +202,15 @@ async def _ceremony(
         committee = read_committee(committee_file, chain.cluster, projection.members())
         check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)
-    plan = plan.for_committee(len(committee.peers))
-    where = out or Path.cwd() / f"epoch-{epoch}"
-    check_empty(where)
-    steps.note(f"note: {ONE_DEALER}", soft_wrap=True)
-    with steps.step("determinism class of this machine"):
-        dealer = await reachable_classes(plan.parameters)
-    return await hold(plan, committee, epoch, dealer=dealer, directory=where, progress=steps), where
+        plan = plan.for_committee(len(committee.peers))
+        where = out or Path.cwd() / f"epoch-{epoch}"
+        check_empty(where)
+        steps.note(f"note: {ONE_DEALER}", soft_wrap=True)
+        with steps.step("determinism class of this machine"):
+            dealer = await reachable_classes(plan.parameters)
+        dealt = await hold(plan, committee, epoch, dealer=dealer, directory=where, progress=steps)
+        consent_as_dealer(dealt.epoch, projection, directory)
+    return dealt, where
 
 
 def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
@@ -237,3 +241,4 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
     for peer in abstaining:
         click.echo(f"warning: {peer} does not reach the epoch's determinism class: it will abstain", err=True)
     click.echo(f"publish it with `veil key publish {where} --dir …`, on the machine of a node", err=True)
+    click.echo(f"then each member's operator that was no dealer runs `veil key consent {dealt.digest.hex()}`", err=True)

@@ -19,7 +19,7 @@ def chosen_dealers(words: Sequence[str], members: Mapping[PeerId, NodeRow], own:
         if twin := next((one for one in dealers.values() if one.organisation == row.organisation), None):
             raise ConfigInvalid(
                 f"the dealers {twin.name} and {row.name} belong to one organisation, {row.organisation}",
-                hint="name one node of each organisation: the key is safe while one of these organisations is honest",
+                hint="name one node of each organisation: the dealers together know the whole key",
             )
         dealers[row.peer] = row
     if own not in dealers:

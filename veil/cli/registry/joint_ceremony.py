@@ -23,6 +23,7 @@ from veil.chain.client import RegistryChain
 from veil.chain.governance.unsigned import sender_of
 from veil.chain.later_blocks import LaterBlocks
 from veil.chain.ports import Finality
+from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import registry_read
 from veil.cli.registry.dealer_names import chosen_dealers
 from veil.cli.registry.dealers import OR_ONE_DEALER, check_all_read_joint
@@ -88,7 +89,9 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         names = {peer: row.name for peer, row in dealers.items()}
         request = JointRequest(plan=plan, committee=committee, epoch=epoch, dealers=names, runs=options.runs)
         out = options.out or Path.cwd() / f"epoch-{epoch}"
-        return await hold_jointly(request, site, reachable=reachable, out=out), out
+        dealt = await hold_jointly(request, site, reachable=reachable, out=out)
+        consent_as_dealer(dealt.epoch, projection, directory)
+        return dealt, out
 
 
 async def give_up_unfinished(directory: Path) -> Epoch | None:

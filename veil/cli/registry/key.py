@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection
+from veil.cli.consent import accept, consent, to_decrypt
 from veil.cli.groups import CommandGroup
 from veil.cli.output import columns
 from veil.cli.registry.administration import (
@@ -55,6 +56,8 @@ def node_key(file: Path) -> None:
 
 key.add_old_name("generate", node_key)
 key.add_command(ceremony)
+key.add_command(consent)
+key.add_command(accept)
 
 
 @key.command(short_help="print this node's entry for a committee file")
@@ -109,6 +112,7 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
     """Give a ceremony's files to the node in --dir, and announce the epoch on the chain.
 
     The other nodes fetch the files from that node. The first epoch is active at once. A later one waits for `veil key activate`.
+    Nodes use an epoch only with the operators' consent: see `veil key consent`.
     An epoch that seals its marks is refused while a member of the cluster is older than 0.5.0, or its version is unknown.
     An epoch of several dealers needs 0.7.0, and the signatures of all its dealers, which are members of different organisations.
     The committee of an epoch that this release made needs 0.8.0.
@@ -239,7 +243,11 @@ def _epochs_of_node(connection: NodeConnection) -> list[dict[str, Any]]:
 @output_option
 @directory_option
 def show(epoch: int, output: str, directory: Path) -> None:
-    """Show an epoch's committee, threshold and circuits. The node in --dir must have fetched the epoch for these details."""
+    """Show an epoch's committee, threshold and circuits. The node in --dir must have fetched the epoch for these details.
+
+    organisationsToDecrypt is the fewest organisations that can read everything together. decisionsAllowed is the least of all
+    limits on the epoch's decisions. Only a member of the committee counts them, and shows decisionsLeft.
+    """
 
     async def read() -> dict[str, Any]:
         from veil.ceremony.epoch_admin import state_of
@@ -247,12 +255,13 @@ def show(epoch: int, output: str, directory: Path) -> None:
 
         async with registry_read(directory, None) as (chain, projection):
             found, members = state_of(projection, epoch), projection.members()
-        epoch_here = fetched_epoch(directory, found.digest)
+            epoch_here = fetched_epoch(directory, found.digest)
+            promised = _promised(epoch_here, projection, directory) if epoch_here is not None else {}
         if epoch_here is None:
             click.echo("warning: this node has not fetched the epoch yet: only what the chain says is shown", err=True)
             return _state_fields(found)
         check_dealers(chain.cluster, epoch_here)
-        shown = _state_fields(found) | epoch_fields(epoch_here)
+        shown = _state_fields(found) | epoch_fields(epoch_here) | promised
         if doubt := doubted_trust(epoch_here, members):
             click.echo(f"warning: {doubt}", err=True)
             shown["trust"] = doubt
@@ -265,6 +274,31 @@ def show(epoch: int, output: str, directory: Path) -> None:
         print_fields(fields)
         if fields["state"] != "Retired":
             warn_of_open_marks(fields)
+
+
+def _promised(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> dict[str, int]:
+    """Leaves the decisions out while the node lacks the epoch's encoding, which it fetches only for an accepted epoch."""
+    from veil.fhe.encoding import parse_encoding
+    from veil.mesh.blobs import BlobStore
+    from veil.node.epochs.budget import limit_by
+    from veil.placement.promises import nearest_limit
+    from veil.store.journal.journal import read_only
+    from veil.store.journal.rounds import Rounds
+    from veil.store.journal.shares import StoredShares
+    from veil.store.weakening import limits_in
+    from veil.types import Digest
+
+    fields = {"organisationsToDecrypt": to_decrypt(epoch, projection)}
+    blobs, policy = BlobStore(directory / "blobs"), limits_in(projection.policy())
+    if policy is None or not blobs.has(Digest(epoch.encoding)):
+        return fields
+    padded = parse_encoding(blobs.read(Digest(epoch.encoding))).demands == "pads"
+    fields["decisionsAllowed"] = nearest_limit(epoch, policy, padded=padded).allowed
+    if (directory / "journal.db").exists():
+        with read_only(directory / "journal.db") as journal:
+            if epoch.epoch in StoredShares(journal).epochs():
+                fields["decisionsLeft"] = limit_by(Rounds(journal), epoch, policy, padded=padded).left
+    return fields
 
 
 @key.command(short_help="write the public keys to a file")

@@ -9,6 +9,7 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.groups import CommandGroup
+from veil.cli.notices import warn_of_announced, warn_of_notice
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -79,6 +80,7 @@ def get(connection: NodeConnection, output: str, directory: Path | None) -> None
 
     async def read(directory: Path) -> "ClusterPolicy":
         async with registry_read(directory, None) as (_, projection):
+            warn_of_announced(projection)
             return _policy_of(projection)
 
     if directory is None:
@@ -105,7 +107,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 @click.option(
     "--decisions-per-candidate",
     type=click.IntRange(1, 1_000_000),
-    help="how often one node may be a candidate in a key epoch; a malicious one learns about one key bit each time",
+    help="how often one node may be a candidate in a key epoch; the default, 512, binds only epochs without pads",
 )
 @click.option(
     "--finality",
@@ -137,12 +139,18 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
     type=LeastVersion(),
     help="the oldest version that takes part in placement, or `none`; that version's rules and formats then apply",
 )
+@click.option(
+    "--notice-s", type=click.IntRange(0, 30 * 24 * 3600), help="how many seconds nodes keep a limit after it was weakened"
+)
 @click.option("--force", is_flag=True, help="set --least-version even if members run older or unknown versions")
 @output_option
 @keystore_option
 @directory_option
 def set_(output: str, keystore: Path | None, directory: Path, force: bool, **given: Any) -> None:
     """Change the given settings of the policy, and keep the others. Nodes follow within a block.
+
+    From the least version 0.8.0 on, nodes apply a weaker limit only after a notice, by default of three days. That also holds
+    for undoing a stricter one.
 
     The active key epoch must have circuits for the profile, or nothing is placed: see `veil key show`. Update all nodes to this
     release before you set --finality, --min-candidates, --replicas-per-hour, --channel or --terms.
@@ -157,13 +165,13 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     from veil.channel.contract import check_channel
     from veil.errors import ConfigInvalid
     from veil.types import Address
-    from veil.wire.policy import changed, write_policy
+    from veil.wire.policy import changed, read_policy, write_policy
 
     if not changes:
         raise ConfigInvalid("nothing to change", hint="give at least one option: see `veil policy set --help`")
     async with registry_read(directory, None) as (_, projection):
-        before = _policy_of(projection)
-    content = write_policy(wanted := changed(before, changes))
+        before = read_policy(projection.announced_policy())
+        warn_of_notice(projection, content := write_policy(wanted := changed(before, changes)))
     for warning in lowering_warnings(before.least_version, wanted.least_version):
         click.echo(f"warning: {warning}", err=True)
     async with registry(directory, keystore) as chain:

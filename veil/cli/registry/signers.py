@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.connection import NodeConnection
+from veil.cli.notices import warn_of_notice
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -119,8 +120,8 @@ async def _trust(
     from veil.wire.policy import read_policy, write_policy
 
     async with registry_read(directory, None) as (_, projection):
-        wanted = with_signer(read_policy(projection.policy()), name, signer, every=every)
-    content = write_policy(wanted)
+        wanted = with_signer(read_policy(projection.announced_policy()), name, signer, every=every)
+        warn_of_notice(projection, content := write_policy(wanted))
     if signer is not None and signer.trusted_root:
         BlobStore(directory / "blobs").put(signer.trusted_root)
     async with registry(directory, keystore) as chain:

@@ -18,9 +18,14 @@ from veil.placement.ports import EpochParts
 from veil.pods.namespace import KubernetesNamespace
 from veil.runtime.ports import Runtime
 from veil.services.supervisor import CarrierSupervisor
+from veil.store.announced import announcements
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES
+from veil.store.weakening import notice_s
 from veil.types import Address, PeerId
+
+ANNOUNCEMENTS_SHOWN = 8
+"""How many weaker limits a condition names; `veil policy get --dir` names all."""
 
 
 def registered(projection: Projection, peer: PeerId, operator: Address) -> str | ConditionVerdict:
@@ -53,6 +58,16 @@ def key_holders(projection: Projection, parts: EpochParts | None) -> str:
     holders = [PeerId(peer) for peer in parts.key_epoch.committee] if parts is not None else []
     left = [peer_id_text(peer) for peer in holders if (row := projection.node(peer)) is None or row.status not in MEMBER_STATUSES]
     return f"{len(left)} of {len(holders)} members that hold a share of the key have left: {', '.join(left)}" if left else ""
+
+
+def limits_kept(projection: Projection) -> ConditionVerdict:
+    """Checks that no weaker limit is about to take effect, and that one would be announced."""
+    if waiting := announcements(projection):
+        more = f"; and {len(waiting) - ANNOUNCEMENTS_SHOWN} more" * (len(waiting) > ANNOUNCEMENTS_SHOWN)
+        return ConditionVerdict(False, "WeakeningAnnounced", "; ".join(waiting[:ANNOUNCEMENTS_SHOWN]) + more)
+    if waits_s := notice_s(projection.policy()):
+        return ConditionVerdict(True, "NoneAnnounced", f"a weaker limit would wait {waits_s / 3600:g} hours")
+    return ConditionVerdict(True, "NoNotice", "an administrator can weaken the policy's limits at once")
 
 
 def final(level: str, missing: Container[str]) -> str:

@@ -1,45 +1,70 @@
-"""A committee member reports how much of a key epoch's decryptions it has used, before placement stops because of it."""
+"""A committee member reports how much of a key epoch's decisions it has used, long before placement stops because of it."""
 
 from collections.abc import Callable
 
 from veil import metrics
+from veil.node.conditions.health import ConditionVerdict
+from veil.placement.ports import EpochParts
+from veil.placement.promises import DecisionLimit, nearest_limit
 from veil.store.journal.rounds import Rounds
-from veil.types import Epoch
+from veil.types import Clock, Epoch
 from veil.wire.nodes import KeyEpoch
+from veil.wire.policy import DAY_S, ClusterPolicy
 
 WARN_PART = 0.8
 """From here on it is time to rotate: a ceremony takes minutes, but people have to be found for it."""
 
+WARN_DAYS = 30
+PACE_DAYS = 7
+"""It is also time when what is left lasts less than WARN_DAYS at the pace of the last PACE_DAYS."""
+
+PACE_KEPT_S = 600.0
+"""How old the pace may be. Counting it reads all rounds of the epoch."""
+
+
+def limit_by(rounds: Rounds, epoch: KeyEpoch, policy: ClusterPolicy, *, padded: bool) -> DecisionLimit:
+    """Returns the nearest limit by a member's journal."""
+    number = Epoch(epoch.epoch)
+    return nearest_limit(epoch, policy, padded=padded, used=rounds.count(number), most_of_one=rounds.most_decisions(number))
+
 
 class DecryptionBudget:
-    """Counts the decryptions of the epoch that this node works with, by its own journal."""
+    """Counts the decisions of the epoch that this node works with, by its own journal."""
 
     def __init__(
-        self, rounds: Rounds, key_epoch: Callable[[], KeyEpoch | None], decisions_per_candidate: Callable[[], int]
+        self, rounds: Rounds, parts: Callable[[], EpochParts | None], policy: Callable[[], ClusterPolicy], clock: Clock
     ) -> None:
         self._rounds = rounds
-        self._key_epoch = key_epoch
-        self._decisions_per_candidate = decisions_per_candidate
+        self._parts = parts
+        self._policy = policy
+        self._clock = clock
+        self._paced: tuple[Epoch, float] | None = None
+        self._recent = 0
 
     @property
-    def problem(self) -> str:
-        """Returns which limit is nearly reached or reached; empty for none.
+    def verdict(self) -> ConditionVerdict:
+        """Returns whether enough decisions are left. The node asks every second, and so the metric is as new.
 
-        The node asks every second, and so the metric is as new.
+        While enough are left it says so in per cent, so that the Node does not change with every decision.
         """
-        epoch = self._key_epoch()
-        if epoch is None:
-            metrics.DECISIONS_LEFT.clear()
-            return ""
-        number = Epoch(epoch.epoch)
-        used = (
-            (self._rounds.count(number), epoch.max_decryptions, "decryptions"),
-            (self._rounds.most_decisions(number), self._decisions_per_candidate(), "decisions with one candidate"),
-        )
         metrics.DECISIONS_LEFT.clear()
-        metrics.DECISIONS_LEFT.labels(number).set(max(0, min(most - count for count, most, _ in used)))
-        return "; ".join(
-            f"{count} of {most} {what} that epoch {number} allows are used"
-            for count, most, what in used
-            if count >= WARN_PART * most
-        )
+        if (parts := self._parts()) is None:
+            return ConditionVerdict(True, "Enough")
+        number = Epoch(parts.key_epoch.epoch)
+        limit = limit_by(self._rounds, parts.key_epoch, self._policy(), padded=parts.encryptor.pads_demands)
+        metrics.DECISIONS_LEFT.labels(number).set(limit.left)
+        allows = f"{limit.allowed} {limit.what} that epoch {number} allows"
+        if limit.used >= WARN_PART * limit.allowed:
+            return ConditionVerdict(False, "NearlySpent", f"{limit.used} of {allows} are used")
+        if limit.left * PACE_DAYS < (recent := min(self._recently(number), limit.used)) * WARN_DAYS:
+            lasts = f"at the pace of the last {PACE_DAYS} days the rest lasts {limit.left * PACE_DAYS // recent} days"
+            return ConditionVerdict(False, "NearlySpent", f"{limit.used} of {allows} are used: {lasts}")
+        counts = parts.decryptor is not None
+        return ConditionVerdict(True, "Enough", f"{100 * limit.left // limit.allowed} % of the {allows} are left" * counts)
+
+    def _recently(self, epoch: Epoch) -> int:
+        """Returns how many decisions of ``epoch`` fell into the last PACE_DAYS."""
+        now_s = self._clock.now_s()
+        if (paced := (epoch, now_s // PACE_KEPT_S)) != self._paced:
+            self._paced, self._recent = paced, self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
+        return self._recent

@@ -1,12 +1,17 @@
 """Other parts learn here what they need of the key epoch that a node works with."""
 
+from functools import partial
+
 from veil.objects.sealing import EpochKeys
 from veil.placement.ports import EpochParts
+from veil.placement.promises import nearest_limit, organisation_in, organisations_to_decrypt
+from veil.store.projection import Projection
 from veil.types import Epoch, Obj, PeerId
 from veil.wire.dealers import origin_fields
+from veil.wire.policy import ClusterPolicy
 
 
-def facts_of(parts: EpochParts | None) -> Obj:
+def facts_of(parts: EpochParts | None, projection: Projection, policy: ClusterPolicy) -> Obj:
     """Returns what is public of the epoch, for the status of the Node; without an epoch nothing."""
     if parts is None:
         return {"keyEpoch": {}}
@@ -14,6 +19,8 @@ def facts_of(parts: EpochParts | None) -> Obj:
     shown = {"epoch": epoch.epoch, "mode": epoch.mode, "parameters": epoch.parameters, "threshold": epoch.threshold}
     shown |= {"committee": len(epoch.committee), "sealsMarks": epoch.seals_marks}
     shown |= {name: value for name, value in origin_fields(epoch).items() if name in ("madeBy", "dealers", "runs")}
+    shown["organisationsToDecrypt"] = organisations_to_decrypt(epoch, partial(organisation_in, projection))
+    shown["decisionsAllowed"] = nearest_limit(epoch, policy, padded=parts.encryptor.pads_demands).allowed
     return {"keyEpoch": shown | {"holdsShare": parts.decryptor is not None}}
 
 

@@ -5,6 +5,8 @@ active one still works, so that nothing has to be fetched or started in the mome
 stays for OVERLAP_S, because rounds and key requests that were begun in it are still under way. There are never more than two
 evaluators: the next epoch is loaded once the last one's has ended.
 
+An epoch is loaded only once the gate admits it (:mod:`veil.node.epochs.gate`), and all other parts get their epochs from here.
+
 Nothing here falls back: while a part of the active epoch is missing, :attr:`EpochKeeper.problem` says which, the node's
 condition shows it, and placement waits. A member whose evaluator cannot be had, whose share does not open, or whose journal is
 not the one that took its share, works with the epoch all the same, and abstains from decisions.
@@ -17,6 +19,7 @@ from collections.abc import Callable
 from veil.errors import VeilError
 from veil.memory import give_back
 from veil.node.conditions.health import ConditionVerdict
+from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.loading import EpochLoader, LoadedEpoch
 from veil.placement.ports import EpochParts
 from veil.store.projection import Projection
@@ -31,6 +34,8 @@ OVERLAP_S = 60.0
 FOR_GOOD = ("JournalLost", "ClassUnreachable", "SealingKeyMissing", "ShareInvalid")
 """Why a member abstains from all decisions of an epoch."""
 
+NOT_ACCEPTED = "EpochNotAccepted"
+
 
 class EpochKeeper:
     """Keeps the key epochs loaded.
@@ -38,8 +43,11 @@ class EpochKeeper:
     :meth:`sync` is level-triggered: it makes the chain's active epoch the working one, and prepares the next.
     """
 
-    def __init__(self, *, projection: Projection, loader: EpochLoader, on_parts: Callable[[EpochParts | None], None]) -> None:
+    def __init__(
+        self, *, projection: Projection, gate: EpochGate, loader: EpochLoader, on_parts: Callable[[EpochParts | None], None]
+    ) -> None:
         self._projection = projection
+        self._gate = gate
         self._loader = loader
         self._on_parts = on_parts
         self._loaded: dict[Digest, LoadedEpoch] = {}
@@ -48,6 +56,7 @@ class EpochKeeper:
         self._last_until_s = 0.0
         self._next: EpochRow | None = None
         self._next_problem = ""
+        self._refused: list[EpochRow] = []
         self.problem = "no key epoch was read from the chain yet"
 
     @property
@@ -88,10 +97,17 @@ class EpochKeeper:
         return parts.key_epoch.epoch if parts is not None and self.fhe.reason in FOR_GOOD else 0
 
     @property
+    def refusal(self) -> ConditionVerdict | None:
+        """Returns why this node does not use the active epoch, if that is for lack of consent."""
+        return self._refusal_of(self._projection.active_epoch())
+
+    @property
     def prepared(self) -> ConditionVerdict:
         """Returns whether this node can go over to the next epoch."""
         if self._next is None:
             return ConditionVerdict(True, "NoNextEpoch")
+        if refusal := self._refusal_of(self._next):
+            return refusal
         if self._next_problem:
             return ConditionVerdict(False, "NotPrepared", f"epoch {self._next.epoch}: {self._next_problem}")
         loaded = self._loaded.get(self._next.digest)
@@ -105,9 +121,11 @@ class EpochKeeper:
     async def sync(self) -> None:
         """Loads the active epoch and prepares the next. Raises what kept an epoch from being complete; it is tried again."""
         active, self._next = self._projection.active_epoch(), self._projection.next_epoch()
-        await self._forget({row.digest for row in (active, self._next) if row is not None})
-        if active is None:
-            self.problem = "the registry has no active key epoch"
+        proposed = [row for row in (active, self._next) if row is not None]
+        self._refused = [row for row in proposed if not self._gate.admits(row)]
+        await self._forget({row.digest for row in proposed})
+        if active is None or active in self._refused:
+            self.problem = "the registry has no active key epoch" if active is None else f"epoch {active.epoch} is not accepted"
             await self._work_with(None)
             return
         try:
@@ -128,6 +146,9 @@ class EpochKeeper:
         for loaded in self._loaded.values():
             await loaded.close()
         self._loaded.clear()
+
+    def _refusal_of(self, row: EpochRow | None) -> ConditionVerdict | None:
+        return ConditionVerdict(False, NOT_ACCEPTED, self._gate.next_step(row)) if row and row in self._refused else None
 
     def _parts_of(self, digest: Digest | None) -> EpochParts | None:
         loaded = self._loaded.get(digest) if digest is not None else None
@@ -160,7 +181,7 @@ class EpochKeeper:
 
     async def _prepare(self) -> None:
         """Once the last epoch's evaluator has ended."""
-        if self._next is None or self._last is not None:
+        if self._next is None or self._next in self._refused or self._last is not None:
             self._next_problem = ""
             return
         try:

@@ -54,10 +54,16 @@ def make_health(
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
         Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.joined(state.mesh, peer)),
         Condition("Dialled", "ByPeers", "ByNobody", lambda: judge(state.mesh.reach(), state.viewpoint.name_of)),
-        Condition("KeysReady", "EpochComplete", "EpochIncomplete", lambda: epochs.problem or work.placement.pads_problem),
+        Condition(
+            "KeysReady",
+            "EpochComplete",
+            "EpochIncomplete",
+            lambda: epochs.refusal or epochs.problem or work.placement.pads_problem,
+        ),
         Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.key_holders(state.projection, epochs.parts)),
         Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),
-        Condition("BudgetLeft", "Enough", "NearlySpent", lambda: keys.budget.problem),
+        Condition("BudgetLeft", "Enough", "NearlySpent", lambda: keys.budget.verdict),
+        Condition("LimitsKept", "NoneAnnounced", "WeakeningAnnounced", lambda: checks.limits_kept(state.projection)),
         Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
@@ -72,7 +78,11 @@ def make_health(
     ]
     refuse_repeats("condition", (one.kind for one in table))
     conditions = NodeHealth(
-        state.store, state.viewpoint.name, table, lambda: rfc3339(base.clock.now_s()), lambda: facts_of(epochs.parts)
+        state.store,
+        state.viewpoint.name,
+        table,
+        lambda: rfc3339(base.clock.now_s()),
+        lambda: facts_of(epochs.parts, state.projection, state.view.policy()),
     )
     return Health(
         table=table,

@@ -6,6 +6,8 @@ from functools import partial
 from veil.ceremony.sealing_keys import SealingKeys
 from veil.mesh.blobs import BlobStore
 from veil.node.epochs.budget import DecryptionBudget
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.retired import RetiredEpochs
@@ -21,6 +23,7 @@ class KeyEpochs:
     """Holds the loaded epochs, which journal owns each share, and how many decryptions are left."""
 
     claims: ShareClaims
+    gate: EpochGate
     epochs: EpochKeeper
     retired: RetiredEpochs
     spent_keys: SpentSealingKeys
@@ -43,9 +46,20 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
         evaluator_threads=settings.evaluator_threads,
         on_claim=partial(circles.wake, Duty.MEMBERSHIP),
     )
+    gate = EpochGate(
+        identity=base.identity,
+        projection=projection,
+        mesh=state.mesh,
+        files=ConsentFiles(settings.directory),
+        caught_up=lambda: state.follower.caught_up,
+        accepts_any=settings.key_epochs == "any",
+        on_accepted=partial(circles.wake, Duty.KEY_EPOCH),
+    )
+    epochs = EpochKeeper(projection=projection, gate=gate, loader=loader, on_parts=circles.epoch_changed)
     return KeyEpochs(
         claims=claims,
-        epochs=EpochKeeper(projection=projection, loader=loader, on_parts=circles.epoch_changed),
+        gate=gate,
+        epochs=epochs,
         retired=RetiredEpochs(blobs, journal.shares, projection, base.clock),
         spent_keys=SpentSealingKeys(
             SealingKeys(settings.directory),
@@ -56,5 +70,5 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
             projection=projection,
             clock=base.clock,
         ),
-        budget=DecryptionBudget(journal.rounds, state.view.key_epoch, lambda: state.view.policy().decisions_per_candidate),
+        budget=DecryptionBudget(journal.rounds, lambda: epochs.parts, state.view.policy, base.clock),
     )

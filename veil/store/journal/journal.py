@@ -6,7 +6,8 @@ disk (about a millisecond on flash), so that hot paths reserve counters in block
 
 import os
 import sqlite3
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from veil.errors import StorageUnavailable
@@ -60,9 +61,16 @@ def id_of(path: Path) -> bytes | None:
     """
     if not path.exists():
         return None
+    with read_only(path) as database:
+        row = database.execute("SELECT id FROM identity").fetchone()
+    return bytes(row[0]) if row else None
+
+
+@contextmanager
+def read_only(path: Path) -> Iterator[sqlite3.Connection]:
+    """Opens the journal at ``path``, which a node may be using, for reading. Raises StorageUnavailable."""
     try:
         with closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True)) as database:
-            row = database.execute("SELECT id FROM identity").fetchone()
+            yield database
     except sqlite3.Error as error:
         raise StorageUnavailable(f"{path}: {error}", hint="run this as the node's own user") from error
-    return bytes(row[0]) if row else None

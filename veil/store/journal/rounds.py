@@ -119,6 +119,13 @@ class Rounds:
         count: int = self._database.execute(query, (epoch, namespace)).fetchone()[0]
         return count
 
+    def count_since(self, epoch: Epoch, at_s: int) -> int:
+        """How many rounds were spent in ``epoch`` at ``at_s`` (Unix seconds) or later."""
+        count: int = self._database.execute("SELECT count(*) FROM rounds WHERE epoch=? AND at_s >= ?", (epoch, at_s)).fetchone()[
+            0
+        ]
+        return count
+
     def decided_since(self, object_id: ObjectId, at_s: int) -> int:
         """How many rounds were spent for one workload at ``at_s`` (Unix seconds) or later."""
         query = "SELECT count(*) FROM rounds WHERE object_id=? AND at_s >= ?"

@@ -9,8 +9,8 @@ import pytest
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import NAMESPACE, WORKLOAD, caught_up, following, identity, node_info, register
 from veil.access.access import Access
-from veil.chain.records import Right, role_address, role_id
-from veil.node.view import ASK_FREELY, NodeView
+from veil.chain.records import ASK_FREELY, Right, role_address, role_id
+from veil.node.view import NodeView
 from veil.placement.ports import Asker
 from veil.store.projection import Projection
 from veil.types import Generation, PeerId

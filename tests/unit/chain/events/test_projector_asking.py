@@ -2,8 +2,8 @@
 
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import NAMESPACE, caught_up, following
-from veil.chain.records import role_id
-from veil.node.view import ASK_FREELY, NodeView
+from veil.chain.records import ASK_FREELY, role_id
+from veil.node.view import NodeView
 from veil.placement.ports import Asker
 from veil.store.projection import Projection
 from veil.types import Generation

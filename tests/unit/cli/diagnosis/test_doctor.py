@@ -218,7 +218,7 @@ def test_an_epoch_that_shows_the_order_is_a_warning(reported: dict[str, bool]) -
     [
         ([], "aaa", Level.OK, "one machine had the whole secret key"),
         ([], "aab", Level.WARN, "one machine had the whole secret key"),
-        (["p0", "p2"], "aab", Level.OK, "made by n0, n2: one honest dealer"),
+        (["p0", "p2"], "aab", Level.OK, "made by n0, n2: a threshold of the members can decrypt"),
         (["p0", "p1"], "aab", Level.WARN, "not all members of different organisations"),
         (["p0", "stranger"], "abc", Level.WARN, "made by n0, stranger, which are not all members"),
     ],

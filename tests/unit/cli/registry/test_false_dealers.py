@@ -81,7 +81,7 @@ def test_doctor_counts_organisations_and_not_accounts(capsys: pytest.CaptureFixt
 
 
 def test_doctor_warns_of_a_prepared_epoch_of_one_dealer(capsys: pytest.CaptureFixture[str]) -> None:
-    """Nodes encrypt for a prepared epoch, so its dealer reads demands although it is never activated."""
+    """Nodes encrypt for a prepared epoch once they accept it, so its dealer reads demands before it is active."""
     alone, _ = published(*others(), number=2)
     found = doctor(capsys, INDEPENDENT, key_epoch(2, "Next", alone))
     assert (found["KeyDealers"]["state"], found["NextKeyDealers"]["state"]) == ("ok", "warn")

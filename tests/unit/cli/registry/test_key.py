@@ -27,7 +27,18 @@ def test_a_generated_key_is_the_one_whose_peer_is_printed(tmp_path: Path, capsys
 def test_every_verb_has_help() -> None:
     from veil.cli.registry.key import key
 
-    assert set(key.commands) == {"activate", "ceremony", "classes", "list", "public", "publish", "retire", "show"}
+    assert set(key.commands) == {
+        "accept",
+        "activate",
+        "ceremony",
+        "classes",
+        "consent",
+        "list",
+        "public",
+        "publish",
+        "retire",
+        "show",
+    }
     for name in key.commands:
         shown = CliRunner().invoke(key, [name, "--help"])
         assert (shown.exit_code, "Usage:" in shown.output) == (0, True)

@@ -6,6 +6,8 @@ from tests.unit.node.epochs.published import published
 from tests.unit.node.world import World
 from veil.fhe.evaluation.evaluator import ReadAgain
 from veil.fhe.material import EpochMaterial
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.share_ownership import ShareClaims
@@ -15,6 +17,7 @@ from veil.store.rows import EpochRow
 from veil.types import Epoch, PeerId
 from veil.wire.codec import encode, sha256
 from veil.wire.nodes import KeyEpoch
+from veil.wire.peers.consents import OperatorConsent
 
 
 class FakeChild:
@@ -65,7 +68,16 @@ class Keeping:
             evaluator_threads=0,
             on_claim=self.say,
         )
-        return EpochKeeper(projection=self.world.projection, loader=loader, on_parts=self.heard.append)
+        self.gate = EpochGate(
+            identity=self.world.identity,
+            projection=self.world.projection,
+            mesh=self.world.mesh,
+            files=ConsentFiles(self.directory),
+            caught_up=lambda: self.caught_up,
+            accepts_any=False,
+            on_accepted=lambda: None,
+        )
+        return EpochKeeper(projection=self.world.projection, gate=self.gate, loader=loader, on_parts=self.heard.append)
 
     def say(self) -> None:
         """What membership does: the registry is told, unless it is away."""
@@ -94,5 +106,7 @@ class Keeping:
         return epoch
 
     def name(self, epoch: KeyEpoch, *, active: bool = True, number: int = 1) -> None:
+        """The chain names the epoch, and this node's operator accepts it."""
         row = EpochRow(epoch=Epoch(number), digest=sha256(encode(epoch)), active=active)
+        ConsentFiles(self.directory).put_consent(row.epoch, OperatorConsent(digest=row.digest, alone=True))
         self.world.write(lambda writer: writer.put_epoch(row))

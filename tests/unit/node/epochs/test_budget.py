@@ -2,14 +2,17 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil import metrics
 from veil.node.epochs.budget import DecryptionBudget
 from veil.store.journal import Journal, SpentRound
 from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId
 from veil.wire.nodes import KeyEpoch
+from veil.wire.policy import DAY_S, ClusterPolicy
 
 ALICE, BOB = PeerId(b"a" * 32), PeerId(b"b" * 32)
 
@@ -58,27 +61,49 @@ def epoch_with(most: int) -> KeyEpoch:
     )
 
 
+def budget_of(journal: Journal, most: int, per_candidate: int = 512, *, padded: bool = True, day: int = 100) -> DecryptionBudget:
+    """The rounds were spent on day 0."""
+    parts = Mock(key_epoch=epoch_with(most), encryptor=Mock(pads_demands=padded))
+    policy = ClusterPolicy(decisions_per_candidate=per_candidate)
+    return DecryptionBudget(journal.rounds, lambda: parts, lambda: policy, HandClock(day * DAY_S))
+
+
 def test_it_is_told_from_four_fifths_on(journal: Journal) -> None:
-    budget = DecryptionBudget(journal.rounds, lambda: epoch_with(5), lambda: 100)
+    budget = budget_of(journal, 5)
     for number in range(3):
         spend(journal, number, ALICE)
     spend(journal, 9, ALICE, epoch=2)
-    assert budget.problem == ""
+    assert budget.verdict == (True, "Enough", "40 % of the 5 decryptions that epoch 1 allows are left")
     spend(journal, 3, BOB)
-    assert budget.problem == "4 of 5 decryptions that epoch 1 allows are used"
+    assert budget.verdict == (False, "NearlySpent", "4 of 5 decryptions that epoch 1 allows are used")
     assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) == 1
 
 
+def test_it_is_told_a_month_ahead_at_the_last_weeks_pace(journal: Journal) -> None:
+    for number in range(7):
+        spend(journal, number, ALICE)
+    assert budget_of(journal, 37, day=6).verdict.well
+    assert budget_of(journal, 36, day=6).verdict.message.endswith("the rest lasts 29 days")
+    assert budget_of(journal, 36, day=8).verdict.well
+
+
 def test_the_candidate_with_most_decisions_counts(journal: Journal) -> None:
-    budget = DecryptionBudget(journal.rounds, lambda: epoch_with(100), lambda: 4)
+    budget = budget_of(journal, 100, 4)
     for number in range(3):
         spend(journal, number, ALICE)
         spend(journal, number + 10, BOB)
-    assert budget.problem == ""
+    assert budget.verdict.well
     spend(journal, 4, ALICE, BOB)
-    assert budget.problem == "4 of 4 decisions with one candidate that epoch 1 allows are used"
+    assert budget.verdict.message == "4 of 4 decisions with one candidate that epoch 1 allows are used"
+
+
+@pytest.mark.parametrize(("padded", "left"), [(True, 33_000), (False, 0)])
+def test_a_cluster_that_has_spent_its_512_goes_on_where_it_has_pads(padded: bool, left: int) -> None:
+    spent = Mock(rounds=Mock(count=lambda _: 512, most_decisions=lambda _: 512, count_since=lambda *_: 512))
+    assert budget_of(spent, 33_512, padded=padded).verdict.well == padded
+    assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) == left
 
 
 def test_without_an_epoch_nothing_is_missing(journal: Journal) -> None:
-    assert DecryptionBudget(journal.rounds, lambda: None, lambda: 1).problem == ""
+    assert DecryptionBudget(journal.rounds, lambda: None, ClusterPolicy, HandClock()).verdict.well
     assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) is None

@@ -99,7 +99,7 @@ async def test_a_joint_share_is_the_sum_of_the_dealers_pieces(keeping: Keeping) 
     assert kept is not None
     found = KeyShare.from_secret(kept)
     assert (found.key, found.member, set(found.values)) == (KEY.name, 2, {1 + 2 + 3})
-    shown = facts_of(keeping.keeper.parts)["keyEpoch"]
+    shown = facts_of(keeping.keeper.parts, keeping.world.projection, keeping.world.view.policy())["keyEpoch"]
     assert (shown["dealers"], shown["runs"]) == ([peer_id_text(one.peer_id) for one in DEALERS], 16)
 
 

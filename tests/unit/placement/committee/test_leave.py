@@ -6,7 +6,8 @@ import pytest
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.placement.simulator import cluster as simulated_cluster
 from tests.unit.placement.simulator.cluster import ADMIN, Cluster
-from veil.node.view import ASK_FREELY, NodeView
+from veil.chain.records import ASK_FREELY
+from veil.node.view import NodeView
 from veil.placement import reasons
 from veil.types import Generation
 from veil.wire.codec import decode, encode

@@ -1,0 +1,73 @@
+"""A node's directory records the key epochs that its operator has agreed to, and those that the node has accepted.
+
+They are files and not rows of the journal: commands write them while the node runs, and a node that has to delete its journal
+still knows whom it trusts. Commands write NUMBER.consent, and the node writes the rest.
+"""
+
+import os
+from pathlib import Path
+from typing import TypeVar
+
+from veil.durable import replace_file
+from veil.errors import StorageUnavailable, WireInvalid
+from veil.types import Epoch
+from veil.wire.codec import Message, decode, encode
+from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
+
+FOLDER = "consents"
+
+M = TypeVar("M", bound=Message)
+
+
+class ConsentFiles:
+    """Reads and writes the records of the node in ``directory``. All methods block, and raise StorageUnavailable."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._folder = directory / FOLDER
+
+    def consents(self) -> dict[Epoch, OperatorConsent]:
+        """Returns the operator's last word on each epoch's number."""
+        return self._read("consent", OperatorConsent)
+
+    def put_consent(self, epoch: Epoch, consent: OperatorConsent) -> None:
+        self._write(f"{epoch}.consent", encode(consent))
+
+    def accepted(self) -> dict[Epoch, AcceptedEpoch]:
+        return self._read("accepted", AcceptedEpoch)
+
+    def put_accepted(self, epoch: Epoch, accepted: AcceptedEpoch) -> None:
+        self._write(f"{epoch}.accepted", encode(accepted))
+
+    @property
+    def has_begun(self) -> bool:
+        """True once the node has read the chain to its end with a release that asks for consent."""
+        return (self._folder / "begun").exists()
+
+    def begin(self) -> None:
+        self._write("begun", b"")
+
+    def _read(self, suffix: str, kind: type[M]) -> dict[Epoch, M]:
+        found = {}
+        for path in self._folder.glob(f"[0-9]*.{suffix}"):
+            try:
+                found[Epoch(int(path.stem))] = decode(path.read_bytes(), kind)
+            except (OSError, ValueError, WireInvalid) as error:
+                raise StorageUnavailable(
+                    f"{path} cannot be read: {error}",
+                    hint="check that the node's user owns it. If it is damaged, remove it and run `veil key accept DIGEST`",
+                ) from error
+        return found
+
+    def _write(self, name: str, content: bytes) -> None:
+        try:
+            replace_file(self._folder / name, content)
+            if os.geteuid() == 0:  # an operator may run a command as root, while the node runs as the owner of its directory
+                owner = self._directory.stat()
+                for path in (self._folder, self._folder / name):
+                    os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
+        except OSError as error:
+            raise StorageUnavailable(
+                f"{self._folder / name} cannot be written: {error.strerror}",
+                hint="check that the disk has room, and that the node's user owns this folder",
+            ) from error

@@ -1,0 +1,213 @@
+"""The chain proposes a key epoch, and the node consents: this gate stands before every use of one.
+
+Any holder of KEY_ADMIN can publish an epoch whose key it has. So :class:`veil.node.epochs.keeper.EpochKeeper`, from which all
+other parts get an epoch, loads only what the gate has accepted. Of any other epoch a node reads the description alone.
+
+The gate accepts an epoch for good when one of these holds:
+
+* It is active when the node first reads the chain, after its update or as a new node. An operator that has named an epoch before
+  that gets no other.
+* Its members and a trusted committee consent (:mod:`veil.node.epochs.quorum`). The node trusts the committee of the last accepted
+  epoch that it saw active, and those of later accepted ones. A node that was away follows the epochs one by one.
+* The operator has consented, and the node trusts no committee yet: the first epoch of a cluster.
+* The operator has accepted it alone, or has set the node to accept every epoch.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
+
+from msgspec.structs import replace
+
+from veil.errors import NotFound, Unavailable, Untrusted, VeilError
+from veil.identity import Identity, peer_id_text
+from veil.mesh.ports import Mesh, PeerState
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.node.epochs.quorum import has_consent
+from veil.placement.promises import organisation_in
+from veil.store.projection import Projection
+from veil.store.rows import EpochRow
+from veil.types import Digest, PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.dealers import decode_epoch
+from veil.wire.nodes import KeyEpoch
+from veil.wire.peers.consents import CONSENTS_MAX, AcceptedEpoch, ConsentsAnswer, ConsentsQuestion, EpochConsent
+from veil.wire.signed import Signed, open_signed, sign
+
+log = logging.getLogger(__name__)
+
+EPOCH_CONSENTS = "epoch-consents/1"
+CONSENTS_S = 3.0
+"""How often a node asks for consents while an epoch lacks them."""
+DEADLINE_S = 3.0
+OTHERS_ASKED = 3
+"""How many nodes outside the committees are asked in one pass, in turn. They have the consents when the members have left."""
+EPOCHS_ASKED_MAX = 8
+"""About how many epochs one pass asks, in turn: an administrator can publish any number."""
+
+
+class EpochGate:
+    """Decides which epochs this node uses, and collects and serves the consents. :meth:`sync` is level-triggered."""
+
+    # Many arguments: the node's parts, and one of its settings.
+    def __init__(
+        self,
+        *,
+        identity: Identity,
+        projection: Projection,
+        mesh: Mesh,
+        files: ConsentFiles,
+        caught_up: Callable[[], bool],
+        accepts_any: bool,
+        on_accepted: Callable[[], None],
+    ) -> None:
+        self._identity = identity
+        self._projection = projection
+        self._mesh = mesh
+        self._files = files
+        self._caught_up = caught_up
+        self._accepts_any = accepts_any
+        self._on_accepted = on_accepted
+        self._accepted = files.accepted()
+        self._has_begun = files.has_begun
+        self._heard: dict[Digest, dict[PeerId, Signed]] = {}
+        """The consents to epochs that still lack some."""
+        self._missing: dict[Digest, list[PeerId]] = {}
+        self._passes = 0
+        mesh.serve(EPOCH_CONSENTS, self._serve)
+
+    def admits(self, row: EpochRow) -> bool:
+        """True if the node may use the epoch. Raises StorageUnavailable."""
+        self._begin()
+        if not self._has_accepted(row) and self._operator_accepts(row):
+            self._accept(row)
+        if self._has_accepted(row) and row == self._projection.active_epoch() and not self._accepted[row.epoch].was_active:
+            self._record(row, replace(self._accepted[row.epoch], was_active=True))
+        return self._has_accepted(row)
+
+    def next_step(self, row: EpochRow) -> str:
+        """Returns what an epoch that is not admitted waits for, and what an operator can do."""
+        if not self._has_begun:
+            return f"this node has not read the chain to its end, and accepts epoch {row.epoch} only then"
+        digest, compare = row.digest.hex(), "If the ceremony printed this digest"
+        if not self._trusted(row):
+            return f"this node trusts no committee yet. {compare}, run `veil key accept {digest}` here"
+        names = ", ".join(map(self._name, self._missing.get(row.digest, ())))
+        return (
+            f"epoch {row.epoch} lacks consent{f' (none from {names})' if names else ''}. {compare}, the operators of its members "
+            f"and of the last committee run `veil key consent {digest}`. If that committee is lost, run `veil key accept` "
+            "with the digest here"
+        )
+
+    async def sync(self) -> None:
+        """Asks for the consents that epochs lack, oldest first, and accepts those that have enough. Raises StorageUnavailable."""
+        self._begin()
+        floor = self._floor()
+        lacking = [row for row in self._projection.epochs() if row.epoch > floor and not self.admits(row)]
+        last = max((row.epoch for row in lacking if row.active), default=0)
+        lacking = [row for row in lacking if row.epoch <= last]  # a retired epoch matters only as a step towards a living one
+        self._heard = {row.digest: self._heard.get(row.digest, {}) for row in lacking}
+        self._missing = {digest: peers for digest, peers in self._missing.items() if digest in self._heard}
+        self._passes += 1
+        turns = -(-len(lacking) // EPOCHS_ASKED_MAX)
+        for row in lacking[self._passes % max(turns, 1) * EPOCHS_ASKED_MAX :][:EPOCHS_ASKED_MAX]:
+            await self._collect(row)
+
+    # what this node decides alone
+
+    def _begin(self) -> None:
+        if self._has_begun or not self._caught_up():
+            return
+        active = self._projection.active_epoch()
+        if active is not None and not self._accepted and not any(one.alone for one in self._files.consents().values()):
+            self._accept(active)
+        self._files.begin()
+        self._has_begun = True
+
+    def _has_accepted(self, row: EpochRow) -> bool:
+        return row.epoch in self._accepted and self._accepted[row.epoch].digest == row.digest
+
+    def _operator_accepts(self, row: EpochRow) -> bool:
+        if self._accepts_any:
+            return row.active
+        said = self._files.consents().get(row.epoch)
+        return said is not None and said.digest == row.digest and (said.alone or not self._accepted)
+
+    def _floor(self) -> int:
+        return max((epoch for epoch, one in self._accepted.items() if one.was_active), default=0)
+
+    def _trusted(self, row: EpochRow) -> list[Digest]:
+        """Returns the epochs whose committees can hand over to ``row``."""
+        floor = self._floor()
+        return [Digest(one.digest) for epoch, one in self._accepted.items() if floor <= epoch < row.epoch]
+
+    def _accept(self, row: EpochRow) -> None:
+        consents = tuple(self._heard.get(row.digest, {}).values())[:CONSENTS_MAX]
+        self._record(row, AcceptedEpoch(digest=row.digest, was_active=False, consents=consents))
+        log.info("key epoch %d is accepted: %s", row.epoch, row.digest.hex())
+        self._on_accepted()
+
+    def _record(self, row: EpochRow, accepted: AcceptedEpoch) -> None:
+        self._files.put_accepted(row.epoch, accepted)
+        self._accepted[row.epoch] = accepted
+
+    # what other nodes say
+
+    async def _collect(self, row: EpochRow) -> None:
+        epoch, *before = await asyncio.gather(*map(self._described, (row.digest, *self._trusted(row))))
+        trusted = [one for one in before if one is not None]
+        if epoch is None or epoch.epoch != row.epoch or not trusted:
+            return
+        seats = {PeerId(peer) for one in (epoch, *trusted) for peer in one.committee}
+        heard = self._heard[row.digest]
+        answers = await asyncio.gather(*(self._ask(peer, row.digest) for peer in self._to_ask(seats)))
+        for signed in (one for answer in (self._own(row.digest), *answers) for one in answer):
+            if signed.signer in seats and signed.signer not in heard and self._is_consent(signed, row.digest):
+                heard[PeerId(signed.signer)] = signed
+        self._missing[row.digest] = sorted(seats - heard.keys())
+        if has_consent(epoch, trusted, heard, partial(organisation_in, self._projection)):
+            self._accept(row)
+
+    async def _described(self, digest: Digest) -> KeyEpoch | None:
+        """Returns the epoch's description; None while no member gives one that this version reads."""
+        with suppress(NotFound, Unavailable, Untrusted):
+            return decode_epoch(await self._mesh.get(digest, deadline_s=DEADLINE_S))
+        return None
+
+    def _to_ask(self, seats: Iterable[PeerId]) -> set[PeerId]:
+        alive = {one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE} - {self._identity.peer_id}
+        others = sorted(alive.difference(seats))
+        in_turn = {others[(self._passes * OTHERS_ASKED + step) % len(others)] for step in range(OTHERS_ASKED) if others}
+        return alive.intersection(seats) | in_turn
+
+    async def _ask(self, peer: PeerId, digest: Digest) -> tuple[Signed, ...]:
+        try:
+            question = encode(ConsentsQuestion(digest=digest))
+            return decode(
+                await self._mesh.request(peer, EPOCH_CONSENTS, question, deadline_s=DEADLINE_S), ConsentsAnswer
+            ).consents
+        except VeilError as error:
+            log.debug("%s reports no consents: %s", self._name(peer), error.message)
+            return ()
+
+    def _is_consent(self, signed: Signed, digest: Digest) -> bool:
+        with suppress(Untrusted):
+            return open_signed(signed, self._projection.cluster, EpochConsent).digest == digest
+        return False
+
+    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+        digest = Digest(decode(payload, ConsentsQuestion).digest)
+        kept = next((one.consents for one in self._accepted.values() if one.digest == digest), ())
+        return encode(ConsentsAnswer(consents=(*self._own(digest), *kept)))
+
+    def _own(self, digest: Digest) -> tuple[Signed, ...]:
+        """Signs only the operator's word: an epoch that this node merely follows gets no consent from it."""
+        agreed = self._accepted.values() if self._accepts_any else self._files.consents().values()
+        is_agreed = digest in {one.digest for one in agreed}
+        return (sign(self._identity, self._projection.cluster, EpochConsent(digest=digest)),) if is_agreed else ()
+
+    def _name(self, peer: PeerId) -> str:
+        row = self._projection.node(peer)
+        return row.name if row is not None else peer_id_text(peer)
