@@ -105,7 +105,7 @@ async def activate(
         raise ConfigInvalid(
             f"{found.taken} members have their share of epoch {epoch}, and {threshold} are needed to decrypt: nothing could "
             "be placed",
-            hint="see NextKeysReady of the members' nodes (`veil doctor`), which may wait for `veil key consent`; or give --force",
+            hint="see NextKeysReady of the members' nodes (`veil doctor`), which may wait for consent; or give --force",
         )
     before = [one.epoch for one in states(projection) if one.epoch < epoch and one.state != "Retired"]
     if before:

@@ -81,6 +81,18 @@ def consent_as_dealer(epoch: "KeyEpoch", projection: "Projection", directory: Pa
         _record(Epoch(epoch.epoch), digest(epoch), directory, alone=False)
 
 
+def check_accepted(epoch: "KeyEpoch", directory: Path) -> None:
+    """Raises Conflict if the node in ``directory`` asks for consent, and has not accepted ``epoch``."""
+    from veil.node.epochs.consent_files import ConsentFiles
+
+    files = ConsentFiles(directory)
+    if files.has_begun and epoch.epoch not in files.accepted():
+        raise Conflict(
+            f"the node in {directory} has not accepted epoch {epoch.epoch}, and would place nothing in it",
+            hint="NextKeysReady in `veil doctor` says whose consent is missing; or give --force",
+        )
+
+
 async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: bool) -> dict[str, Any]:
     from veil.cli.registry.epoch_fields import epoch_fields
     from veil.node.epochs.consent_files import ConsentFiles
@@ -93,7 +105,7 @@ async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: boo
         if row is None:
             raise NotFound(
                 "the registry has no active or prepared epoch with this digest",
-                hint="wait until it is published. If `veil key list` shows another digest for it, do not agree to that one",
+                hint="wait until it is published. If `veil key list` shows another digest for it, agree to nothing",
             )
         fields: dict[str, Any] = {"epoch": row.epoch, "digest": digest.hex()}
         has_any = bool(ConsentFiles(directory).accepted())

@@ -22,7 +22,7 @@ def test_the_table_of_organisations() -> None:
         committee, dealing = (
             tuple(f"{one}{at}".encode() for at, one in enumerate(text.split(", "))) for text in (seats, dealers)
         )
-        made = replace(drafted(others(), in_order()), dealers=dealing) if len(dealing) > 1 else ALONE
+        made = replace(drafted(others(), in_order()).epoch, dealers=dealing) if len(dealing) > 1 else ALONE
         epoch = replace(made, committee=committee, threshold=int(threshold))
         assert organisations_to_decrypt(epoch, lambda peer: Address(chr(peer[0]))) == int(said), (seats, dealers)
 

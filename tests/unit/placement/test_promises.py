@@ -14,7 +14,7 @@ from veil.wire.dealers import dealers_of
 from veil.wire.nodes import KeyEpoch
 from veil.wire.policy import ClusterPolicy
 
-JOINT = drafted(others(), in_order())
+JOINT = drafted(others(), in_order()).epoch
 ALONE, _ = published(*others())
 PEERS = [PeerId(bytes([number]) * 32) for number in range(9)]
 SEED = 51

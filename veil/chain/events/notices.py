@@ -1,8 +1,8 @@
 """An account's word weakens a limit that protects nodes only after a notice, in which their operators are warned.
 
-The registry accepts a change at once. The projection keeps the stricter limit in force, and the weaker one in a row that says when
-it is due. It takes effect with the first block of that time or later, before that block's events. So all nodes agree on the limits
-in every block, whichever empty blocks they have seen. A stricter limit takes effect at once, and withdraws a weaker one.
+The registry accepts a change at once. The projection keeps the stricter limit in force, and the weaker one in a row that says
+when it is due. It takes effect with the first block of that time or later, before that block's events. So all nodes agree on the
+limits in every block, whichever empty blocks they have seen. A stricter limit takes effect at once, and withdraws a weaker one.
 
 Nothing waits before a cluster's first key epoch: nodes answer no question until then.
 """

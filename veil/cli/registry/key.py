@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection
-from veil.cli.consent import accept, consent, to_decrypt
+from veil.cli.consent import accept, check_accepted, consent, to_decrypt
 from veil.cli.groups import CommandGroup
 from veil.cli.output import columns
 from veil.cli.registry.administration import (
@@ -167,9 +167,10 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
 
 def _check_successor(epoch: "KeyEpoch | None", projection: "Projection", directory: Path) -> None:
     """Raises Conflict if a member is too old for the epoch that is about to take over: it may have joined since the epoch was
-    published. None is an epoch that the node in ``directory`` has not fetched."""
+    published. None is an epoch that the node in ``directory`` has not fetched. Also if that node has not accepted it."""
     if epoch is not None:
         check_usable(epoch, projection, directory, otherwise=OR_FORCE)
+        check_accepted(epoch, directory)
 
 
 @key.command(short_help="retire an epoch for good")

@@ -6,7 +6,7 @@ export const inWords = (spec) => ({
   "Rounds compare nodes": spec.profile && (spec.profile === "precise" ? "finely, and name one" : "roughly"),
   "A replica starts once its placement is": spec.profile && (spec.finality || "as deep in the chain as each node's own setting says"),
   "Rounds can be audited for": spec.transcriptRetentionSeconds && days(spec.transcriptRetentionSeconds),
-  "Decisions about one node in a key epoch": spec.decisionsPerCandidate && `at most ${spec.decisionsPerCandidate}`,
+  "Decisions about one node in a key epoch": spec.decisionsPerCandidate && `at most ${spec.decisionsPerCandidate}${spec.decisionsPerCandidate === 512 ? ", if the epoch has no pads" : ""}`,
   "Other organisations' nodes that a workload must select": spec.minCandidates && `at least ${spec.minCandidates}`,
   "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of an organisation in an hour` : "any number of replicas"),
   "A shard keeps its coordinators for": spec.terms && (spec.terms === "hours" ? "an hour" : "256 blocks"),

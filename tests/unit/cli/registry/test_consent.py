@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
-from msgspec.structs import replace
 
 from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import MATERIAL, published
@@ -20,7 +19,7 @@ from veil.node.epochs.consent_files import ConsentFiles
 from veil.store.journal import Journal
 from veil.store.rows import EpochRow, NodeRow
 from veil.types import Address, Epoch, Secret
-from veil.wire.codec import digest, encode, sha256
+from veil.wire.codec import digest, encode
 from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
 
@@ -39,7 +38,7 @@ class Site:
             self.world.write(lambda writer, row=row: writer.put_node(row))
 
     def publish(self, number: int, *, joint: bool, accepted: bool = False) -> KeyEpoch:
-        draft = replace(drafted(MEMBERS, DEALERS), epoch=number, threshold=2, encoding=sha256(MATERIAL.encoding))
+        draft = drafted(MEMBERS, DEALERS, number=number)
         epoch = signed(draft, DEALERS, self.world.projection.cluster)[0] if joint else published(*MEMBERS, number=number)[0]
         row = EpochRow(epoch=Epoch(number), digest=BlobStore(self.directory / "blobs").put(encode(epoch)), active=True)
         self.world.write(lambda writer: writer.put_epoch(row))
@@ -86,7 +85,7 @@ def test_only_the_whole_digest_of_a_fetched_epoch_counts(site: Site, monkeypatch
     site.publish(1, joint=True, accepted=True)
     wanted = digest(site.publish(2, joint=True))
     BlobStore(site.directory / "blobs").drop(wanted)
-    assert [site.key("consent", text) for text in (wanted.hex()[:16], "0" * 64, wanted.hex())] == [2, 1, 1]
+    assert [site.key("consent", text) for text in (wanted.hex()[:16], "0" * 64, wanted.hex())] == [1, 1, 1]
     assert site.files.consents() == {}
 
 
@@ -98,14 +97,20 @@ def test_a_new_node_accepts_what_it_has_not_fetched_and_a_consent_takes_that_not
 
 
 def test_key_show_has_the_promises(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
-    epoch = site.publish(1, joint=True)
+    site.publish(1, joint=True)
     BlobStore(site.directory / "blobs").put(MATERIAL.encoding)
     journal = Journal(site.directory / "journal.db")
     journal.shares.put(Epoch(1), Secret(b"share"))
     assert site.key("show", "1") == 0
     journal.close()
     shown = json.loads(capsys.readouterr().out)
-    assert [shown[name] for name in ("organisationsToDecrypt", "decisionsAllowed", "decisionsLeft")] == [
-        2,
-        *[epoch.max_decryptions] * 2,
-    ]
+    assert [shown[name] for name in ("organisationsToDecrypt", "decisionsAllowed", "decisionsLeft")] == [2, 512, 512], "no pads"
+
+
+def test_an_epoch_that_this_node_has_not_accepted_is_not_activated(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
+    site.publish(1, joint=False, accepted=True)
+    site.publish(2, joint=False)
+    site.files.begin()
+    for command in (["activate", "2"], ["retire", "1"]):
+        assert run(["key", *command, "--dir", str(site.directory)]) == 1
+        assert "has not accepted epoch 2" in capsys.readouterr().err

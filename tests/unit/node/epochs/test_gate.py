@@ -217,7 +217,8 @@ async def test_a_node_that_was_away_follows_epochs_whose_signers_have_left(clust
         row = await cluster.publish(committee)
         cluster.consent(committee, row)
         cluster.retire(last)
-        assert await cluster.admitting(last := row) == "abcdef"
+        assert await cluster.admitting(row) == "abcdef"
+        last = row
     await cluster.stop("abc")
     await cluster.start("defx")
     await cluster.admitting(last)

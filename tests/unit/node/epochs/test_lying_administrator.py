@@ -1,4 +1,4 @@
-"""The registry's administrator lies, and gains nothing: no secret for an epoch of its own, and no weaker limit without a notice."""
+"""The administrator lies, and gains nothing: no secret for an epoch of its own, and no weaker limit without a notice."""
 
 from dataclasses import dataclass
 
