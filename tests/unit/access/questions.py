@@ -18,6 +18,7 @@ from veil.wire.merkle import leaf_hash
 from veil.wire.peers.audits import AuditQuestion
 from veil.wire.peers.autoscalers import AutoscalersQuestion
 from veil.wire.peers.backups import BackupOrder, BackupStop
+from veil.wire.peers.consents import ConsentsQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
@@ -74,6 +75,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "kept/1": [KeptContents(digests=tuple(whole.world.mesh.blobs))],
         "logs-next/1": [LogNext(reader=OPEN)],
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
+        "epoch-consents/1": [ConsentsQuestion(digest=bytes(32))],
         "mark-down/1": [MarkDownQuestion(peer=winner, incarnation=1)],
         "pads/1": [_an(PadsQuestion, epoch=1)],
         "pending/1": [_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO))],
