@@ -25,7 +25,7 @@ from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, key_of
 from veil.placement.messages import COVER_ROUND, open_any, open_passed
 from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
-from veil.placement.probes import Probes
+from veil.placement.probes import PeerProbes
 from veil.placement.reasons import STOPPED
 from veil.placement.rules.ranking import shard_of
 from veil.placement.trials import TrialAnswers
@@ -69,7 +69,7 @@ class Core:
     ) -> None:
         self.local = local
         self._reports = reports
-        self.probes = Probes(local)
+        self.probes = PeerProbes(local)
         local.probes_confirm = self.probes.confirm
         self.renewals = RenewalSchedule(local)
         self.holdings = Holdings(local, journal.bindings, capacity, self.renewals, changed)
@@ -182,7 +182,7 @@ class Core:
     def _dispatch_of_delay(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
         """Handles what is said when a member is silent, or a replica has to wait."""
         match message:
-            case silence.Unanswered():
+            case silence.UnansweredRequest():
                 return self.relays.on_unanswered(sender, message)
             case silence.Answered():
                 return self.relays.on_answered(sender, message)

@@ -60,7 +60,7 @@ class AskHoldings:
 
 
 @dataclass(frozen=True, slots=True)
-class Announce:
+class AnnounceHolding:
     """Tells a committee member what this node holds, and brings back the answer (:meth:`Announcements.on_heard`)."""
 
     peer: PeerId
@@ -69,8 +69,8 @@ class Announce:
 
 
 @dataclass(frozen=True, slots=True)
-class Probe:
-    """Asks ``peer`` for an empty answer (:meth:`Probes.on_answer`). Never repeated."""
+class ProbePeer:
+    """Asks ``peer`` for an empty answer (:meth:`PeerProbes.on_answer`). Never repeated."""
 
     peer: PeerId
 
@@ -183,8 +183,8 @@ Effect = (
     Send
     | AskRenewal
     | AskHoldings
-    | Announce
-    | Probe
+    | AnnounceHolding
+    | ProbePeer
     | Evaluate
     | FetchContent
     | MakePads

@@ -34,7 +34,7 @@ from veil.wire.placement.rounds import (
     Withheld,
     round_name,
 )
-from veil.wire.placement.silence import Answered, Silences, Silent, Unanswered
+from veil.wire.placement.silence import Answered, Silences, Silent, UnansweredRequest
 from veil.wire.placement.waiting import StillWaiting, TryAgain
 from veil.wire.signed import Signed, open_signed
 
@@ -75,7 +75,7 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Telemetry,
         TrialAnswer,
         TryAgain,
-        Unanswered,
+        UnansweredRequest,
         Withheld,
     )
 }

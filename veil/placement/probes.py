@@ -6,7 +6,7 @@ or narrow a round down to one stranger. So every node probes committee members, 
 
 from dataclasses import dataclass
 
-from veil.placement.effects import Effects, Probe
+from veil.placement.effects import Effects, ProbePeer
 from veil.placement.local import Local
 from veil.types import PeerId
 
@@ -22,7 +22,7 @@ class _Accused:
     unanswered_since_s: float = float("inf")
 
 
-class Probes:
+class PeerProbes:
     """Says whether this node's own probes confirm the mesh's word."""
 
     def __init__(self, local: Local) -> None:
@@ -58,4 +58,4 @@ class Probes:
             accused = self._accused[peer]
             accused.unanswered_since_s = min(accused.unanswered_since_s, now)
             accused.due_s = now + settings.renew_s if self.confirm(peer) else now
-        return [Probe(peer) for peer in due]
+        return [ProbePeer(peer) for peer in due]

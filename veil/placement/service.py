@@ -31,7 +31,7 @@ from veil.placement.effects import (
     RENEW,
     ROUND,
     ROUND_BUNDLE,
-    Announce,
+    AnnounceHolding,
     Append,
     AskHoldings,
     AskPads,
@@ -44,7 +44,7 @@ from veil.placement.effects import (
     Keep,
     KeepLeaf,
     MakePads,
-    Probe,
+    ProbePeer,
     Send,
     TakeTurn,
 )
@@ -387,7 +387,7 @@ class PlacementService:
         if self._closed:
             return
         for effect in effects:
-            if not isinstance(effect, AskRenewal | Announce | Probe):
+            if not isinstance(effect, AskRenewal | AnnounceHolding | ProbePeer):
                 self._stirred_s = self._local.now()
             match effect:
                 case Send():
@@ -396,9 +396,9 @@ class PlacementService:
                     self._letters.add(effect)
                 case AskHoldings():
                     self._spawn(self._ask_holdings(effect))
-                case Announce():
+                case AnnounceHolding():
                     self._spawn(self._announce(effect))
-                case Probe():
+                case ProbePeer():
                     self._spawn(self._probe(effect.peer))
                 case Evaluate():
                     self._spawn(self._evaluate(effect))
@@ -454,7 +454,7 @@ class PlacementService:
         else:
             self._perform(effects)
 
-    async def _announce(self, effect: Announce) -> None:
+    async def _announce(self, effect: AnnounceHolding) -> None:
         try:
             payload = await self._mesh.request(effect.peer, HOLDERS, encode(effect.holding), deadline_s=ATTEMPT_S)
             self._core.holdings.announcements.on_heard(effect, decode(payload, HoldingHeard))

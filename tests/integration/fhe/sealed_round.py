@@ -19,7 +19,7 @@ from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.ports import Evaluator
 from veil.objects.sealing import demand_of
 from veil.placement.core import Core
-from veil.placement.effects import Announce, AskHoldings, Evaluate, FetchContent, Keep, Probe, Send
+from veil.placement.effects import AnnounceHolding, AskHoldings, Evaluate, FetchContent, Keep, ProbePeer, Send
 from veil.placement.ports import EpochParts, WantedReplica
 from veil.wire.codec import Message, decode, encode
 from veil.wire.objects import Demand
@@ -140,9 +140,9 @@ class SealedRound:
                 case AskHoldings():
                     asked = self.cores[self.table.peers.index(effect.peer)]
                     more = core.on_holdings(effect.peer, asked.holdings.told(core.local.peer, effect.question.shards))
-                case Probe():
+                case ProbePeer():
                     self.cores[self.table.peers.index(effect.peer)].holdings.announcements.on_probe(core.local.peer)
-                case Announce():
+                case AnnounceHolding():
                     self.cores[self.table.peers.index(effect.peer)].holders.on_holding(core.local.peer, effect.holding)
                 case Evaluate():
                     more = core.on_evaluated(effect.round, await self._evaluate(effect))

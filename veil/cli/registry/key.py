@@ -166,11 +166,11 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
 
 
 def _check_successor(epoch: "KeyEpoch | None", projection: "Projection", directory: Path) -> None:
-    """Raises Conflict if a member is too old for the epoch that is about to take over: it may have joined since the epoch was
-    published. None is an epoch that the node in ``directory`` has not fetched. Also if that node has not accepted it."""
+    """Raises Conflict if the node in ``directory`` has not accepted the epoch that is about to take over, or if a member is too
+    old for it: it may have joined since the epoch was published. None is an epoch that the node has not fetched."""
     if epoch is not None:
-        check_usable(epoch, projection, directory, otherwise=OR_FORCE)
         check_accepted(epoch, directory)
+        check_usable(epoch, projection, directory, otherwise=OR_FORCE)
 
 
 @key.command(short_help="retire an epoch for good")

@@ -5,26 +5,21 @@ silent. No leaf outranks another here, because any of a shard's coordinators can
 has just begun asks all nodes, and gives no key before they have answered or had the time to.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from veil.placement.effects import Effects, Probe
+from veil.placement.effects import Effects, ProbePeer
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.numbers import may_stay_above
-from veil.types import Digest, ObjectId, PeerId
-from veil.wire.codec import digest, sha256
-from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard
+from veil.types import ObjectId, PeerId
+from veil.wire.codec import digest
+from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard, digest_of
 from veil.wire.placement.rounds import AnyBound, Leaf, Open
 
 LISTEN_RENEWALS = 3
 """How many cadences a member that has just begun waits for nodes that do not answer its probes."""
-
-
-def digest_of(names: Iterable[bytes]) -> Digest:
-    """Returns the digest by which a holder and a member compare their lists."""
-    return sha256(b"".join(sorted(names)))
 
 
 @dataclass(slots=True)
@@ -84,7 +79,7 @@ class KnownHolders:
         if now < self._probe_s or not self.is_listening:
             return []
         self._probe_s = now + settings.bound_retry_s
-        return [Probe(peer) for peer in self._unheard()]
+        return [ProbePeer(peer) for peer in self._unheard()]
 
     @property
     def is_listening(self) -> bool:

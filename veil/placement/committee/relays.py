@@ -16,7 +16,7 @@ from veil.placement.local import Local
 from veil.placement.messages import read_opening
 from veil.types import PeerId, RoundId
 from veil.wire.placement.rounds import Passed, ReleaseRequest
-from veil.wire.placement.silence import Answered, Silent, Unanswered
+from veil.wire.placement.silence import Answered, Silent, UnansweredRequest
 from veil.wire.signed import Signed, open_signed
 
 
@@ -39,7 +39,7 @@ class Relays:
         self._owed: dict[tuple[RoundId, PeerId], float] = {}
         """When each member that waits for this one's answer has passed its request on."""
 
-    def on_unanswered(self, sender: PeerId, unanswered: Unanswered) -> Effects:
+    def on_unanswered(self, sender: PeerId, unanswered: UnansweredRequest) -> Effects:
         """Passes on a request that this member has released its part for. Raises SignatureInvalid, WireInvalid."""
         request = open_signed(unanswered.request, self.local.cluster, ReleaseRequest, by=sender)
         opened = read_opening(request.open, self.local.cluster, by=sender)

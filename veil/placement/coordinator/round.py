@@ -40,7 +40,7 @@ from veil.wire.placement.rounds import (
     ReleaseRequest,
     Withheld,
 )
-from veil.wire.placement.silence import Silences, Silent, Unanswered
+from veil.wire.placement.silence import Silences, Silent, UnansweredRequest
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -352,7 +352,7 @@ class Round:
         quorum, self._inquire_s = self._quorum, float("inf")
         if self._signed_request is None or not quorum.missing or quorum.may_enlarge or not self._could_be_checked():
             return []
-        unanswered = Unanswered(request=self._signed_request, members=tuple(sorted(quorum.missing)))
+        unanswered = UnansweredRequest(request=self._signed_request, members=tuple(sorted(quorum.missing)))
         return [self.local.send(self._peer(member), unanswered) for member in quorum.agreeing]
 
     def _ask_the_busy(self) -> Effects:

@@ -7,14 +7,13 @@ many members answer for the others to reach the threshold, the holder knows that
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from veil.placement.committee.holders import digest_of
-from veil.placement.effects import Announce, Effects
+from veil.placement.effects import AnnounceHolding, Effects
 from veil.placement.local import Local
 from veil.placement.winner.renewals import bound_of
 from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey
 from veil.wire.codec import sha256
-from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard
+from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard, digest_of
 
 NEVER_S = float("-inf")
 
@@ -59,7 +58,7 @@ class Announcements:
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
         return (bool(proofs) or is_unsure) and now >= member.sent_s + settings.renew_s
 
-    def _announce(self, peer: PeerId, proofs: frozenset[bytes]) -> Announce:
+    def _announce(self, peer: PeerId, proofs: frozenset[bytes]) -> AnnounceHolding:
         member = self._members[peer]
         before = member.told or frozenset()
         holding = Holding(
@@ -69,14 +68,14 @@ class Announcements:
             digest=digest_of(map(sha256, proofs)),
         )
         member.told, member.sent_s, member.is_sure, member.has_probed = proofs, self.local.now(), False, False
-        return Announce(peer, holding, member.sent_s)
+        return AnnounceHolding(peer, holding, member.sent_s)
 
     def on_probe(self, sender: PeerId) -> None:
         """Has a member that asks get the whole list at the next turn."""
         if (member := self._members.get(sender)) is not None:
             member.told, member.has_probed = None, True
 
-    def on_heard(self, announced: Announce, heard: HoldingHeard) -> None:
+    def on_heard(self, announced: AnnounceHolding, heard: HoldingHeard) -> None:
         """Takes a member's answer."""
         member = self._members.get(announced.peer)
         if member is None:

@@ -1,15 +1,22 @@
 """Lets a node tell the committee which replicas it holds, so that members give their keys to no other node."""
 
+from collections.abc import Iterable
 from typing import Annotated
 
 from msgspec import Meta
 
-from veil.wire.codec import Message
+from veil.types import Digest
+from veil.wire.codec import Message, sha256
 from veil.wire.placement.rounds import AnyBound, Replicas
 from veil.wire.scalars import Bytes16, Bytes32
 
 HELD_MAX = 4096
 """How many replicas of one node a member keeps track of: about 3 MB."""
+
+
+def digest_of(names: Iterable[bytes]) -> Digest:
+    """Returns the digest by which a holder and a member compare their lists."""
+    return sha256(b"".join(sorted(names)))
 
 
 class Holding(Message, frozen=True, tag="veil/holding.1"):

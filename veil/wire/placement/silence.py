@@ -15,7 +15,7 @@ from veil.wire.signed import Signed
 Member = Annotated[int, Meta(ge=1, le=64)]
 
 
-class Unanswered(Message, frozen=True, tag="veil/unanswered.1"):
+class UnansweredRequest(Message, frozen=True, tag="veil/unanswered.1"):
     """The coordinator asks a member that has released its part to pass the signed ReleaseRequest on to ``members``."""
 
     request: Signed

@@ -3,12 +3,12 @@
 from tests.unit.placement.simulator.doubles import CLUSTER
 from tests.unit.placement.simulator.table import Asked, body_of
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.committee.holders import KnownHolders, digest_of
+from veil.placement.committee.holders import KnownHolders
 from veil.placement.coordinator.proofs import DecisionProof
 from veil.placement.messages import read_opening
 from veil.placement.rules.decision import candidates_in_order
 from veil.placement.rules.draws import read_result
-from veil.wire.placement.holders import Holding
+from veil.wire.placement.holders import Holding, digest_of
 
 
 def decided(table, *, members=(1, 2, 3), **request):

@@ -15,7 +15,7 @@ from veil.placement.rules.decision import candidates_in_order
 from veil.placement.rules.draws import places_of
 from veil.placement.rules.policies import SPREAD
 from veil.wire.placement.rounds import Decline, Exclusion, KeyRequest, MissingContents, Offer, Over, Withheld
-from veil.wire.placement.silence import Unanswered
+from veil.wire.placement.silence import UnansweredRequest
 
 
 def test_winners_come_in_the_beacon_s_order_and_not_at_all_when_none_fits(table):
@@ -133,7 +133,7 @@ def test_a_round_waits_for_the_member_that_checks_for_as_long_as_that_one_may_ta
     assert len(requests) == 3
     opened.release(requests[:2])
     table.clock.time_s += opened.local.settings.release_s - 0.1
-    assert [type(body) for _, body in opened.take(opened.round.tick())] == [Unanswered] * 2
+    assert [type(body) for _, body in opened.take(opened.round.tick())] == [UnansweredRequest] * 2
     (offer,) = [body for _, body in opened.release(requests[2:]) if isinstance(body, Offer)]
     assert offer.checked
 

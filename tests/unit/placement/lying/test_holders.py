@@ -11,12 +11,12 @@ from tests.unit.placement.simulator.fencing import FencedWorld
 from tests.unit.placement.simulator.table import Table
 from veil.placement import reasons
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.committee.holders import LISTEN_RENEWALS, KnownHolders, digest_of
+from veil.placement.committee.holders import LISTEN_RENEWALS, KnownHolders
 from veil.placement.log.leaves import make_bound
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import LAN
 from veil.wire.codec import digest
-from veil.wire.placement.holders import HELD_MAX, Holding
+from veil.wire.placement.holders import HELD_MAX, Holding, digest_of
 from veil.wire.placement.rounds import Leaf, RenewReply
 from veil.wire.policy import FIRST_HAND_SINCE
 

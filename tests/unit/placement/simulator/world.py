@@ -15,7 +15,7 @@ from tests.unit.placement.simulator.nodes import DRAIN_AT_S, NODE, SETTINGS, SMA
 from veil.errors import Untrusted, VeilError
 from veil.placement.effects import (
     REFETCH_S,
-    Announce,
+    AnnounceHolding,
     Append,
     AskHoldings,
     AskPads,
@@ -25,7 +25,7 @@ from veil.placement.effects import (
     FetchContent,
     Keep,
     MakePads,
-    Probe,
+    ProbePeer,
     Send,
     TakeTurn,
 )
@@ -315,7 +315,7 @@ class World:
                     self.ask(node, effect)
                 case AskHoldings():
                     self.ask_holdings(node, effect)
-                case Announce() | Probe():
+                case AnnounceHolding() | ProbePeer():
                     self.request(node, effect)
                 case Evaluate():
                     self.after(self.dice.uniform(*self.evaluation_s), self.evaluate, node, node.life, effect)
@@ -418,7 +418,7 @@ class World:
         if receiver.core is None:
             return
         is_answered = node.core is not None and node.life == life and self.gets_through(receiver, node)
-        if isinstance(effect, Probe):
+        if isinstance(effect, ProbePeer):
             receiver.core.holdings.announcements.on_probe(node.peer)
             if is_answered:
                 node.core.probes.on_answer(receiver.peer)

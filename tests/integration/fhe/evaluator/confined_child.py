@@ -16,7 +16,7 @@ from pathlib import Path
 
 from veil.fhe.evaluation import confinement, evald
 
-UNIT = Path(__file__).parents[3] / "packaging" / "systemd" / "veil-node.service"
+UNIT = Path(__file__).parents[4] / "packaging" / "systemd" / "veil-node.service"
 USER = 65532
 CAPABILITIES = (
     "CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE NET_BIND_SERVICE NET_BROADCAST "
