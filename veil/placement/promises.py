@@ -15,9 +15,12 @@ OrganisationOf = Callable[[PeerId], Address | None]
 
 
 def organisation_in(projection: Projection, peer: PeerId) -> Address | None:
-    """Returns the organisation that the registry has or had for ``peer``, if the node's own key has confirmed its operator."""
+    """Returns the organisation as whose node the registry admits or admitted ``peer``. Any account can register a node."""
     row = projection.node(peer)
-    return row.organisation if row is not None and row.proven else None
+    if row is None or not row.proven:
+        return None
+    was_admitted = row.status not in ("Pending", "Gone") or any(operator == row.operator for operator, _ in row.former)
+    return row.organisation if was_admitted else None
 
 
 def organisations_to_decrypt(epoch: KeyEpoch, organisation_of: OrganisationOf) -> int:

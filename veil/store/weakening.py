@@ -31,6 +31,7 @@ _LIMITS: dict[str, tuple[str, Callable[[ClusterPolicy, ClusterPolicy], bool]]] =
     "min_candidates": ("minCandidates", lambda old, new: new.min_candidates < old.min_candidates),
     "replicas_per_hour": ("replicasPerHour", lambda old, new: raises_limit(old.replicas_per_hour, new.replicas_per_hour)),
     "decisions_per_candidate": ("decisionsPerCandidate", _more_decisions),
+    "profile": ("profile", lambda old, new: new.profile not in (old.profile, "default")),
     "least_version": ("leastVersion", lambda old, new: new.least_version < old.least_version),
     "notice_s": ("noticeSeconds", lambda old, new: new.notice_s < old.notice_s),
     SIGNERS_FIELD: ("signers", _more_signers),

@@ -2,13 +2,15 @@
 
 import random
 from itertools import combinations
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.ceremony.joint_epochs import drafted, in_order
 from tests.unit.node.epochs.published import others, published
-from veil.placement.promises import nearest_limit, organisations_to_decrypt
+from veil.placement.promises import nearest_limit, organisation_in, organisations_to_decrypt
+from veil.store.rows import NodeRow
 from veil.types import Address, PeerId
 from veil.wire.dealers import dealers_of
 from veil.wire.nodes import KeyEpoch
@@ -41,6 +43,16 @@ def test_the_organisations_to_decrypt_are_the_smallest_coalition() -> None:
         seen.add(found := organisations_to_decrypt(epoch, owners.get))
         assert found == searched(epoch, owners), f"seed {SEED}"
     assert seen == {1, 2, 3, 4, 5}
+
+
+@pytest.mark.parametrize(
+    ("status", "was_member_of", "counts"),
+    [("Active", "", True), ("Pending", "", False), ("Gone", "", False), ("Gone", "0xa", True), ("Pending", "0xb", False)],
+)
+def test_a_node_counts_only_for_the_organisation_as_whose_it_was_admitted(status: str, was_member_of: str, counts: bool) -> None:
+    former = ((Address(was_member_of), 7),) if was_member_of else ()
+    row = NodeRow(peer=PEERS[0], operator=Address("0xa"), status=status, proven=True, former=former)
+    assert organisation_in(Mock(node=lambda peer: row), row.peer) == ("0xa" if counts else None)
 
 
 def test_one_dealer_is_one_organisation_whatever_the_committee() -> None:

@@ -103,6 +103,7 @@ WEAKER = {
     "any number of questions": write_policy(changed(STRICT, {"replicas_per_hour": 0})),
     "more decisions": write_policy(changed(STRICT, {"decisions_per_candidate": 1_000_000})),
     "the rules of an older version": write_policy(changed(STRICT, {"least_version": (0, 6, 0)})),
+    "finer scores": write_policy(changed(STRICT, {"profile": "precise"})),
     "no signer": write_policy(changed(STRICT, {"signers": ()})),
     "one more signer": write_policy(changed(STRICT, {"signers": (OURS, THEIRS)})),
     "another signer": write_policy(changed(STRICT, {"signers": (THEIRS,)})),
@@ -115,6 +116,7 @@ WEAKER = {
 def limits(world: World) -> tuple[object, ...]:
     policy = world.view.policy()
     of_policy = policy.min_candidates, policy.replicas_per_hour, policy.decisions_per_candidate, policy.least_version
+    of_policy += (policy.profile,)
     return *of_policy, signers_in(world.projection.policy()), world.view.asker(HELLO).free, world.view.decision_limit(HELLO)
 
 
