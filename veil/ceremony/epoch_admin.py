@@ -5,17 +5,15 @@ epoch is activated by retiring those before it, in one transaction that all node
 """
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 
 from veil.chain.ports import Registry
-from veil.errors import ConfigInvalid, NotFound, WireInvalid
-from veil.store.envelopes import envelope_of
+from veil.errors import ConfigInvalid, NotFound
+from veil.store.envelopes import demand_in, envelope_of
 from veil.store.projection import Projection
 from veil.store.rows import EpochRow
 from veil.types import Digest, Epoch, ObjectId
-from veil.wire.codec import decode
-from veil.wire.objects import KINDS, DemandEnvelope, demand_id
+from veil.wire.objects import KINDS, demand_id
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,12 +59,11 @@ def _asking(projection: Projection) -> Iterator[tuple[ObjectId, bytes]]:
 
 
 def _carried(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, bytes]) -> int:
-    """How many have a demand of just these resources. Who may write in a namespace can anchor what is no demand."""
+    """How many have a demand of just these resources."""
     carried = 0
     for of, resources in asking.items():
-        row = projection.object(KINDS["Demand"], demand_id(of, epoch))
-        with suppress(WireInvalid):
-            carried += row is not None and decode(row.envelope, DemandEnvelope).resources == resources
+        demand = demand_in(projection.object(KINDS["Demand"], demand_id(of, epoch)))
+        carried += demand is not None and demand.resources == resources
     return carried
 
 

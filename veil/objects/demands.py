@@ -15,13 +15,14 @@ from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt,
 
 from veil.chain.ports import Objects
 from veil.chain.transactions.object_batches import OBJECTS_MAX
-from veil.errors import Conflict, Refused, Unavailable, VeilError, WireInvalid
+from veil.errors import Conflict, Refused, Unavailable, VeilError
 from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.resharing import SealedParts, by_home, by_winner
 from veil.objects.sealing import EpochKeys
+from veil.store.envelopes import demand_in
 from veil.store.journal import Binding
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -67,8 +68,7 @@ class Demands:
 
     def anchored(self, of: ObjectId, epoch: Epoch) -> DemandEnvelope | None:
         """Returns what the chain holds for ``epoch``."""
-        row = self._projection.object(DEMAND, demand_id(of, epoch))
-        return decode(row.envelope, DemandEnvelope) if row else None
+        return demand_in(self._projection.object(DEMAND, demand_id(of, epoch)))
 
     async def anchor(self, envelope: DemandEnvelope, *, replace: bool = True) -> None:
         """Makes the chain's demand this one; unless ``replace``, only while the chain has none of the same resources.
@@ -85,7 +85,7 @@ class Demands:
         ):
             with attempt:
                 row = self._projection.object(DEMAND, where)
-                stands = row is not None and decode(row.envelope, DemandEnvelope).resources == envelope.resources
+                stands = (found := demand_in(row)) is not None and found.resources == envelope.resources
                 if row is None or (row.envelope != data and (replace or not stands)):
                     await self._objects.apply_object(DEMAND, where, row.generation if row else Generation(0), data)
 
@@ -142,10 +142,9 @@ class Demands:
 
     def _is_left_over(self, row: ObjectRow) -> bool:
         """True if the row is the demand of no workload, and this node acts for its namespace."""
-        try:
-            of = ObjectId(decode(row.envelope, DemandEnvelope).object_id)
-        except WireInvalid:
+        if (demand := demand_in(row)) is None:
             return False
+        of = ObjectId(demand.object_id)
         return self._projection.object(WORKLOAD, of) is None and self._acting.of(row.object_id[:16]) == self._identity.peer_id
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:

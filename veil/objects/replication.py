@@ -12,13 +12,12 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.outdated import Outdated
-from veil.store.envelopes import envelope_of
+from veil.store.envelopes import demand_in, envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Clock, Digest, Epoch, Obj, PeerId, rfc3339
-from veil.wire.codec import decode
-from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id
+from veil.wire.objects import KINDS, Envelope, demand_id
 
 CONDITION = "UnderReplicated"
 MISSING = "CopiesMissing"
@@ -72,8 +71,7 @@ class Replication:
         ]
         for epoch in epochs:
             demand = self._projection.object(KINDS["Demand"], demand_id(row.object_id, epoch))
-            if demand is not None:
-                named = decode(demand.envelope, DemandEnvelope)
+            if (named := demand_in(demand)) is not None:
                 found += [named.demand, named.shared_resources, named.shared_template]
         return {Digest(digest) for digest in found if digest}
 

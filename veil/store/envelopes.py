@@ -10,8 +10,9 @@ from functools import lru_cache
 from veil.errors import WireInvalid
 from veil.store.rows import DeletedRow, ObjectRow
 from veil.types import ObjectId
+from veil.wire.codec import decode
 from veil.wire.names import is_label, is_name_of
-from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, read_envelope
+from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, DemandEnvelope, Envelope, read_envelope
 
 log = logging.getLogger(__name__)
 
@@ -43,3 +44,11 @@ def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
         log.warning("object %s is ignored: %r is not a valid name", of.hex()[:16], envelope.name)
         return None
     return envelope
+
+
+def demand_in(row: ObjectRow | None) -> DemandEnvelope | None:
+    """Returns the envelope of a Demand; None without a row, and for bytes that are none: the registry takes any."""
+    try:
+        return decode(row.envelope, DemandEnvelope) if row is not None else None
+    except WireInvalid:
+        return None

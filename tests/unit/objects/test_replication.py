@@ -9,6 +9,7 @@ from veil.objects import copies
 from veil.objects.copies import KEPT_PROTOCOL
 from veil.objects.replication import Replication
 from veil.types import Digest, SystemClock
+from veil.wire.objects import KINDS, demand_id
 
 
 def replication_of(world: World, number: int = 0) -> Replication:
@@ -143,3 +144,14 @@ async def test_only_the_first_home_alive_acts() -> None:
         await replication_of(world, 1).sync()
         assert all(holders(world, digest) == [0, 1] for digest in named(world))
         assert condition(world, 1) is None
+
+
+async def test_bytes_that_are_no_demand_stop_no_copies() -> None:
+    async with cluster(3) as world:
+        await applied(world)
+        row = world.first.projection.object(KINDS["Demand"], demand_id(HELLO, EPOCH))
+        await world.first.chain.apply_object(row.kind, row.object_id, row.generation, b"no demand")
+        await world.settle()
+        for number in range(3):
+            await replication_of(world, number).sync()
+        assert (world.first.writer.demands.anchored(HELLO, EPOCH), condition(world)) == (None, None)

@@ -16,11 +16,11 @@ from msgspec import structs
 from veil.errors import WireInvalid
 from veil.placement.ports import ClusterView
 from veil.placement.rules.ranking import ACTIVE
+from veil.store.envelopes import demand_in
 from veil.store.organisations import is_among, organisations_for
 from veil.store.rows import NodeRow
 from veil.types import Generation, ObjectId, PeerId, RoundId
 from veil.wire.affinity import matches
-from veil.wire.codec import decode
 from veil.wire.datasets import DatasetOffer
 from veil.wire.nodes import CircuitInfo, KeyEpoch, Profile, labels_digest
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, read_envelope
@@ -60,13 +60,8 @@ def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
 def anchored_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnvelope | None:
     """Returns the demand that the chain holds of a workload in ``epoch``; None when there is none."""
     row = view.object(DEMAND, demand_id(object_id, epoch))
-    if row is None or row.deleting:
-        return None
-    try:
-        demand = decode(row.envelope, DemandEnvelope)
-    except WireInvalid:
-        return None
-    return demand if (demand.object_id, demand.epoch) == (object_id, epoch) else None
+    demand = demand_in(row) if row is not None and not row.deleting else None
+    return demand if demand is not None and (demand.object_id, demand.epoch) == (object_id, epoch) else None
 
 
 def anchored_in(view: ClusterView, object_id: ObjectId, epoch: int) -> Anchored | None:
