@@ -161,6 +161,8 @@ class Duties:
         peer, caught_up = base.identity.peer_id, state.follower.caught_up
         if caught_up and peer not in state.projection.members():
             placement.give_up()
+        if caught_up:
+            placement.end_outlived()
         bindings = placement.bindings()
         desired = desired_instances(
             bindings,
@@ -201,7 +203,9 @@ class Duties:
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs
         epochs = [keys for parts in (keeper.parts, keeper.next_parts) if (keys := sealing_keys(parts))]
-        await self._parts.upkeep.writer.demands.complete(epochs, self._parts.work.placement.bindings())
+        placement = self._parts.work.placement
+        held = [one for one in placement.bindings() if not placement.is_outlived(one.object_id)]
+        await self._parts.upkeep.writer.demands.complete(epochs, held)
 
     async def _complete_copies(self) -> None:
         await self._parts.upkeep.replication.sync()

@@ -277,14 +277,28 @@ class Core:
         """True if a message was ahead of this node's view: an opening, a request for a key, or the proof of a binding."""
         return self.candidate.waits_for_chain or self.keys.waits_for_chain or self.holdings.waits_for_chain
 
-    def look_again(self, *, view_changed: bool = False) -> Effects:
-        """Advances all roles after time has passed, or the view has moved."""
+    def look_again(self, *, view_changed: bool = False, faults: list[Exception] | None = None) -> Effects:
+        """Advances all roles after time has passed, or the view has moved.
+
+        With ``faults``, what a role raises is added there and the others go on: one bad round must not cost a node its leases.
+        """
         self.local.term_age_s()
-        effects = self.probes.tick() + self.holders.tick() + self.room.tick()
-        effects += self.own_pads.tick() + self.held_pads.tick() + self.trials.tick()
-        effects += self.member.look_again() + self.relays.tick() + self.keys.tick() + self.offers.tick() + self.candidate.tick()
-        effects += self._look_at_holdings(view_changed)
-        return self._shown(effects + (self.coordinator.view_changed() if view_changed else self.coordinator.tick()))
+        steps: list[Callable[[], Effects]] = [
+            *(role.tick for role in (self.probes, self.holders, self.room, self.own_pads, self.held_pads, self.trials)),
+            self.member.look_again,
+            *(role.tick for role in (self.relays, self.keys, self.offers, self.candidate)),
+            lambda: self._look_at_holdings(view_changed),
+            self.coordinator.view_changed if view_changed else self.coordinator.tick,
+        ]
+        effects: Effects = []
+        for step in steps:
+            try:
+                effects += step()
+            except Exception as fault:
+                if faults is None:
+                    raise
+                faults.append(fault)
+        return self._shown(effects)
 
     def _look_at_holdings(self, view_changed: bool) -> Effects:
         """A full disk holds up what is to run here, and nothing that this node does for others. The next turn tries again."""

@@ -7,12 +7,14 @@ from veil.identity import Identity
 from veil.placement.demands import AskedDemands
 from veil.placement.effects import ROUND, Send
 from veil.placement.ports import ClusterView, EpochParts, Liveness
+from veil.placement.rules.draws import has_due_form
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import Ranking
 from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
 from veil.placement.silence import SilentMembers
 from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term
 from veil.wire.codec import Message
+from veil.wire.placement.rounds import Open
 from veil.wire.signed import Signed, sign
 
 
@@ -108,6 +110,10 @@ class Local:
     def latest_end_s(self) -> int:
         """Returns unix seconds at which a round that begins now is over at the latest, whatever its coordinator says."""
         return self.wall_s() + int(self.settings.round_s) + CLOCKS_APART_MAX_S
+
+    def takes(self, opened: Open) -> bool:
+        """True if an opening has the form that is due, and ends neither in the past nor later than a round may."""
+        return self.wall_s() <= opened.expires_s <= self.latest_end_s() and has_due_form(self.view, opened)
 
     def sign(self, message: Message) -> Signed:
         return sign(self.identity, self.cluster, message)

@@ -233,6 +233,15 @@ class PlacementService:
         """Notes that nothing of a replica runs here any more."""
         self._perform(self._core.release(key))
 
+    def is_outlived(self, of: ObjectId) -> bool:
+        """True if this node's replicas of the workload belong to a deleted namespace of the same name."""
+        return self._core.candidate.lives.is_outlived(of)
+
+    def end_outlived(self) -> None:
+        """Ends those replicas. The view must have caught up with the chain."""
+        if effects := self._core.holdings.end_all(self.is_outlived):
+            self._perform(effects)
+
     def give_up(self) -> None:
         """Ends everything here: this node is no member any more. Level-triggered."""
         self._perform(self._core.holdings.give_up())
@@ -313,9 +322,7 @@ class PlacementService:
             self._woken.clear()
             moved, self._view_moved = self._view_moved, False
             try:
-                if effects := self._core.look_again(view_changed=moved):
-                    self._perform(effects)
-                self._tell_coordination()
+                self._look_again(view_changed=moved)
                 backoff.worked()
             except Exception as error:
                 self._view_moved = True
@@ -325,6 +332,15 @@ class PlacementService:
                 else:
                     log.error("placement failed (%d times)", backoff.failures, exc_info=error)
                 await asyncio.sleep(pause_s)
+
+    def _look_again(self, *, view_changed: bool) -> None:
+        """Performs what the sound roles ask for, and then raises the first fault of another."""
+        faults: list[Exception] = []
+        if effects := self._core.look_again(view_changed=view_changed, faults=faults):
+            self._perform(effects)
+        self._tell_coordination()
+        if faults:
+            raise faults[0]
 
     def _stir(self) -> None:
         """Looks now, and often for a while, because there is something to do."""

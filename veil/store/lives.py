@@ -8,9 +8,8 @@ and store without it. Lowering the least version afterwards changes nothing, or 
 from dataclasses import astuple, dataclass
 
 from veil.store.rows import ObjectRow
-from veil.store.tables import DELETED, ENDED, LIVES, OUTLIVED, Row, Tables
+from veil.store.tables import DELETED, LIVES, Row, Tables
 from veil.wire.codec import sha256
-from veil.wire.objects import KINDS
 from veil.wire.policy import FIRST_HAND_SINCE, least_version_in
 
 _MARKS_BEGUN = b""
@@ -39,7 +38,7 @@ def life_from(row: Row | None) -> NamespaceLife:
     return NamespaceLife(*row[1:]) if row else NamespaceLife()
 
 
-def marks_lives(tables: Tables) -> bool:
+def _marks_lives(tables: Tables) -> bool:
     """True if a life that begins now gets a mark."""
     return tables.read(LIVES, _MARKS_BEGUN) is not None
 
@@ -52,7 +51,7 @@ def note_policy(tables: Tables, policy: bytes, block: int) -> None:
 
 def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
     """Begins the life of a Namespace. Another owner's held data ends here: its folders are named by nothing."""
-    if created.generation == 1 or not marks_lives(tables):
+    if created.generation == 1 or not _marks_lives(tables):
         return
     namespace = created.object_id[:16]
     name = sha256(b"veil/life.1" + created.generation.to_bytes(8, "big") + created.envelope)
@@ -64,8 +63,6 @@ def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
         for kind, object_id, *_ in held:
             tables.erase(DELETED, kind, object_id, block=block)
     tables.write(LIVES, (namespace, *astuple(life)), block=block)
-    for _, object_id, generation in tables.scan(ENDED, f"kind = ? AND {_INSIDE}", KINDS["Workload"], namespace):
-        tables.write(OUTLIVED, (object_id, generation), block=block)
 
 
 def _last_owners(deleted: list[Row]) -> set[str]:

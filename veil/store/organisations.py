@@ -13,12 +13,15 @@ class _Chain(Protocol):
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None: ...
 
 
-def organisations_for(chain: _Chain, workload: Envelope) -> tuple[bytes, ...]:
-    """Returns the accounts that the workload names, or else those that its namespace names; none where all may run it."""
+def organisations_for(chain: _Chain, workload: Envelope, *, before: float = float("inf")) -> tuple[bytes, ...]:
+    """Returns the accounts that the workload names, or else those that its namespace names; none where all may run it.
+
+    The namespace counts only if it was last written before the block ``before``.
+    """
     if workload.organisations:
         return workload.organisations
     row = chain.object(KINDS["Namespace"], ObjectId(workload.object_id[:16] + bytes(16)))
-    namespace = envelope_of(row) if row is not None else None
+    namespace = envelope_of(row) if row is not None and row.block < before else None
     return namespace.organisations if namespace is not None else ()
 
 

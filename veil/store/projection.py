@@ -50,7 +50,6 @@ from veil.store.tables import (
     NOTICES,
     OBJECTS,
     ORGANISATIONS,
-    OUTLIVED,
     OWNER_ROLES,
     POLICY,
     RIGHTS,
@@ -61,7 +60,7 @@ from veil.store.tables import (
     Tables,
 )
 from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
-from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, ReplicaKey, Term
+from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, Term
 from veil.wire.objects import Annex, Envelope
 from veil.wire.policy import STRICT_SINCE, least_version_in, release_of
 
@@ -307,11 +306,6 @@ class Projection:
     def life(self, of: bytes) -> NamespaceLife:
         """Returns the present or last life of the namespace with which the id ``of`` begins."""
         return self._once(LIVES.name, of[:16], lambda: life_from(self._tables.read(LIVES, of[:16])))
-
-    def is_outlived(self, replica: ReplicaKey) -> bool:
-        """True if the replica was made in an earlier life of its namespace."""
-        row = self._tables.read(OUTLIVED, replica.object_id) if self.life(replica.object_id).name else None
-        return row is not None and replica.generation <= row[1]
 
     def decision_limit(self, namespace: bytes) -> int:
         """Decisions of one key epoch that ``namespace`` may use: its own limit, else everybody's; 0 for none."""

@@ -70,13 +70,10 @@ DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_
 LIVES = Table("lives", ("namespace", "name", "generation", "line", "before"), 1)
 """The present lives of namespaces that took a deleted one's name (:mod:`veil.store.lives`)."""
 
-OUTLIVED = Table("outlived", ("object_id", "generation"), 1)
-"""The last generations that workloads had in the earlier lives of their namespaces."""
-
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
-_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES, OUTLIVED)
+_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
 TABLES = {table.name: table for table in (*_ALL, NOTICES)}
 

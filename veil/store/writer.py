@@ -10,7 +10,7 @@ import msgspec
 
 from veil.errors import HeadMismatch
 from veil.store.envelopes import leaves_data_behind
-from veil.store.lives import marks_lives, note_creation, note_policy
+from veil.store.lives import note_creation, note_policy
 from veil.store.rows import Announced, BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, NoticeRow, ObjectRow
 from veil.store.tables import (
     BEGUN,
@@ -192,8 +192,7 @@ class Writer:
 
     def delete_object(self, kind: int, object_id: ObjectId) -> None:
         before = self._objects.pop((kind, object_id), None)
-        may_be_outlived = kind == KINDS["Workload"] and marks_lives(self._tables)
-        if before is not None and (may_be_outlived or self._tables.read(ENDED, *CHANNEL_KNOWN) is not None):
+        if before is not None and self._tables.read(ENDED, *CHANNEL_KNOWN) is not None:
             self._tables.write(ENDED, (kind, object_id, before.generation), block=self._block)
         self._tables.erase(OBJECTS, kind, object_id, block=self._block)
         self._tables.erase(BEGUN, kind, object_id, block=self._block)

@@ -3,31 +3,30 @@
 Such a replica may still be ending, with its Secrets, its data and its log.
 """
 
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 
 from veil.agent.machine.use import Used
 from veil.agent.ports import InstanceRunner, UseMeter
 from veil.errors import NotFound
 from veil.runtime.ports import ExecSession
-from veil.store.projection import Projection
 from veil.types import LogOptions, ObjectId, ReplicaKey
 
 
 class PresentReplicas:
     """Implements SessionSource and UseMeter (:mod:`veil.agent.ports`) for the replicas of each namespace's present life."""
 
-    def __init__(self, agent: InstanceRunner, meter: UseMeter, projection: Projection) -> None:
+    def __init__(self, agent: InstanceRunner, meter: UseMeter, is_outlived: Callable[[ObjectId], bool]) -> None:
         self._agent = agent
         self._sessions = agent.sessions
         self._meter = meter
-        self._projection = projection
+        self._is_outlived = is_outlived
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""
-        return {key: said for key, said in self._agent.words().items() if not self._projection.is_outlived(key)}
+        return {key: said for key, said in self._agent.words().items() if not self._is_outlived(key.object_id)}
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
-        return [one for one in await self._meter.used(objects) if not self._projection.is_outlived(one.key)]
+        return [one for one in await self._meter.used(objects) if not self._is_outlived(one.key.object_id)]
 
     def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         return self._sessions.logs(self._present(key), options)
@@ -42,6 +41,6 @@ class PresentReplicas:
         return await self._sessions.open_port(self._present(key), port)
 
     def _present(self, key: ReplicaKey) -> ReplicaKey:
-        if self._projection.is_outlived(key):
+        if self._is_outlived(key.object_id):
             raise NotFound("this replica belongs to a deleted namespace of the same name", hint="see `veil get instances`")
         return key

@@ -142,7 +142,7 @@ def desired_instances(
 
 
 def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> bool:
-    if binding.state == "superseded" or projection.is_outlived(binding.key):
+    if binding.state == "superseded":
         return False
     row = projection.object(KINDS["Workload"], binding.object_id)
     return not caught_up or (row is not None and not row.deleting)

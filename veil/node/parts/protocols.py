@@ -42,7 +42,7 @@ class PeerProtocols:
 def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: Circles) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
     identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
-    note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, state.projection)
+    note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
     return PeerProtocols(
         down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
         viewing=Viewing(

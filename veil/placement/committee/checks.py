@@ -14,7 +14,7 @@ from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules import draws
 from veil.placement.rules.apart import excluded_nodes, unfounded
-from veil.placement.rules.company import has_company, keeps_company
+from veil.placement.rules.company import has_company, keeps_company, most_answer
 from veil.placement.rules.decision import possible_checkers
 from veil.placement.rules.eligibility import (
     anchored,
@@ -89,13 +89,6 @@ class Case:
 
 
 Check = Callable[[Case], Objection | None]
-
-
-def form_is_due(case: Case) -> Objection | None:
-    """Objects to a round that leaves its coordinator a choice, where the cluster's policy wants rounds that leave none."""
-    if draws.are_due(case.local.view) and not isinstance(case.open, DrawnOpen):
-        return Objection(reasons.FORM_OUTDATED, "the cluster's policy requires a newer round format", wait=True)
-    return None
 
 
 def epoch_is_ours(case: Case) -> Objection | None:
@@ -267,6 +260,17 @@ def company_is_left(case: Case) -> Objection | None:
     return Objection(reasons.FEW_CANDIDATES, "too few nodes of other organisations remain after the exclusions")
 
 
+def company_answers(case: Case) -> Objection | None:
+    """Objects if so many strangers that are not gone have committed nothing that the round asks a few alone."""
+    local = case.local
+    alive = [peer for peer in map(PeerId, case.open.candidates) if peer in case.commits or not local.is_gone(peer)]
+    if len(alive) == len(case.commits) or local.view.policy().least_version < FIRST_HAND_SINCE:
+        return None
+    if most_answer(local.view, ObjectId(case.open.object_id), alive, case.commits):
+        return None
+    return Objection(reasons.FEW_CANDIDATES, "most nodes of other organisations do not answer", wait=True)
+
+
 def exclusions_are_founded(case: Case) -> Objection | None:
     """Objects if a node is left out for a reason that this member knows to be wrong; its view of gone nodes may be behind."""
     committee = tuple(case.parts.key_epoch.committee)
@@ -345,7 +349,6 @@ def telemetry_is_here(case: Case) -> Objection | None:
 
 
 MEMBER_CHECKS: Sequence[Check] = (
-    form_is_due,
     epoch_is_ours,
     circuit_is_registered,
     marks_are_needed,
@@ -362,6 +365,7 @@ MEMBER_CHECKS: Sequence[Check] = (
     exclusions_are_founded,
     domains_are_served,
     company_is_left,
+    company_answers,
     silence_is_heard,
     telemetry_is_fresh,
     telemetry_is_here,

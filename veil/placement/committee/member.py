@@ -24,7 +24,7 @@ from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening, read_round
 from veil.placement.ports import AskedTable, EpochParts, SpentRounds
 from veil.placement.promises import candidate_limit
-from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, places_of
+from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, has_due_form, places_of
 from veil.placement.rules.eligibility import anchored
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
 from veil.store.journal import SpentRound
@@ -48,6 +48,7 @@ from veil.wire.signed import Signed
 log = logging.getLogger(__name__)
 
 BUSY = Objection(reasons.COMMITTEE_BUSY, "this member has too many rounds to evaluate in time")
+OUTDATED = Objection(reasons.FORM_OUTDATED, "the cluster's policy requires a newer round format")
 TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator has stopped waiting")
 
 
@@ -168,7 +169,7 @@ class CommitteeMember:
             return [self.local.send(sender, Passed(message=signed)) for signed in held if signed is not None]
         shard, term = Shard(opened.shard), Term(opened.term)
         ranked = sender == missing.open.signer and self.local.ranking.may_coordinate(sender, shard, term)
-        if not ranked or round in self._searches or self.local.wall_s() > opened.expires_s:
+        if not ranked or round in self._searches or not self.local.takes(opened):
             return []
         self._searches[round] = Search(sender, self.local.now(), frozenset(peers))
         self._forget(sender)
@@ -211,6 +212,8 @@ class CommitteeMember:
         if sender != request.open.signer:
             return []
         round = RoundId(opened.round)
+        if not has_due_form(self.local.view, opened):  # any node can give that form the ID of another's round
+            return [self._withheld(sender, round, OUTDATED)]
         known = self._requests.get(round)
         if known is not None and known.request == request:
             return [known.answer] if known.answer else []

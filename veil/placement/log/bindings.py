@@ -10,7 +10,9 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
+from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.ranking import shard_of
+from veil.store.organisations import is_among, organisations_for
 from veil.types import ClusterId, ObjectId, PeerId, Shard, Term
 from veil.wire.merkle import is_in
 from veil.wire.placement.rounds import AnyBound, Bound, Countersignature, Countersigned
@@ -26,8 +28,23 @@ Half of it is for everything to be appended together, the other half for a chain
 def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:
     """True if the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
     if isinstance(bound, Bound):
-        return leaf_is_appended(local, bound, final=final)
+        return leaf_is_appended(local, bound, final=final) and _may_stand(local, bound)
     return (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
+
+
+def _may_stand(local: Local, bound: Bound) -> bool:
+    """True if an appended leaf is in its own shard, and names a node that its workload admitted then.
+
+    A coordinator can append what no round decided. Later changes of a namespace's list move no replica, so they do not count.
+    """
+    view, of = local.view, ObjectId(bound.leaf.object_id)
+    if bound.shard != shard_of(of):
+        return False
+    found, appended = anchored(view, of), view.log_at(bound.shard, bound.sequence)
+    if found is None or found.generation != bound.leaf.generation or appended is None:
+        return True
+    admitted = organisations_for(view, found.envelope, before=appended.block)
+    return not admitted or is_among(next((row for row in view.nodes() if row.peer == bound.leaf.peer), None), admitted)
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:

@@ -11,6 +11,7 @@ A site that has approved an owner for a dataset has given permission for the wor
 that has not is no candidate of such a workload, so naming a dataset never narrows a round down to strangers.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterable
 
 from msgspec import structs
@@ -49,6 +50,17 @@ def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], c
     chosen = strangers.intersection(asked)
     askable = (strangers & eligible(view, found.envelope)) - set(certain)
     return _are_enough(chosen, askable, relatives_of(view, found.object_id), min(view.policy().min_candidates, most))
+
+
+def most_answer(view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId], answered: Collection[PeerId]) -> bool:
+    """True unless most of the ``asked`` strangers are silent. One organisation's silence does not count, or it could stop rounds.
+
+    A coordinator can make honest nodes silent, for example by using up their pads, and so narrow a round down to the others.
+    """
+    strangers = (strangers_of(view, object_id) - relatives_of(view, object_id)).intersection(asked)
+    silent = Counter(row.organisation for row in view.nodes() if row.peer in strangers and row.peer not in answered)
+    heard = len(strangers.intersection(answered))
+    return heard == 0 or heard >= view.policy().min_candidates or heard > silent.total() - max(silent.values(), default=0)
 
 
 def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId], least: int) -> bool:

@@ -35,6 +35,11 @@ def are_due(view: ClusterView) -> bool:
     return view.policy().least_version >= STRICT_SINCE
 
 
+def has_due_form(view: ClusterView, opened: Open) -> bool:
+    """True unless the opening leaves its coordinator a choice where the policy wants none."""
+    return isinstance(opened, DrawnOpen) or not are_due(view)
+
+
 def places_max(epoch: KeyEpoch, profile: Profile) -> int:
     """Returns how many candidates a round can ask at most: the places of the profile's largest circuit.
 

@@ -16,7 +16,6 @@ from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening
 from veil.placement.ports import CapacityPort, CounterTable, EpochParts
-from veil.placement.rules import draws
 from veil.placement.rules.apart import NodeShare
 from veil.placement.rules.company import may_be_asked_alone
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_in, circuit_of, eligible, marks_asked
@@ -28,6 +27,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds
+from veil.placement.winner.lives import EnteredLives
 from veil.placement.winner.marks import OwnMarks
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.own_rules import OwnRules
@@ -38,7 +38,7 @@ from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Ter
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.marks import MarkBoxes
-from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, DrawnOpen, Inputs, Leaf, Offer, Open, Telemetry
+from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, Inputs, Leaf, Offer, Open, Telemetry
 from veil.wire.signed import Signed
 from veil.wire.steering import is_at
 
@@ -92,6 +92,7 @@ class Candidate:
         self._holdings = holdings
         self._counters = counters
         self.holds = Holds(local, holdings)
+        self.lives = EnteredLives(local.view, counters)
         self._recent = RecentOffers(local)
         self._rules = OwnRules(local)
         self._rounds: OrderedDict[RoundId, _Answered] = OrderedDict()
@@ -118,7 +119,7 @@ class Candidate:
         """
         parts, round = self.local.parts_of(opened.epoch), RoundId(opened.round)
         if known := self._rounds.get(round):
-            return [known.commit] if known.opened == signed else []
+            return [known.commit] if (known.opened.signer, known.opened.body) == (signed.signer, signed.body) else []
         if parts is None or not self._is_for_us(sender, opened):
             return []
         found = anchored(self.local.view, ObjectId(opened.object_id))
@@ -247,9 +248,8 @@ class Candidate:
     def _is_for_us(self, sender: PeerId, opened: Open) -> bool:
         shard = Shard(opened.shard)
         ranked = self.local.ranking.may_coordinate(sender, shard, Term(opened.term))
-        fresh = self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s() and opened.round != COVER_ROUND
-        due = isinstance(opened, DrawnOpen) or not draws.are_due(self.local.view)
-        return ranked and fresh and due and shard == shard_of(ObjectId(opened.object_id)) and self.local.peer in opened.candidates
+        is_sound = self.local.takes(opened) and opened.round != COVER_ROUND and shard == shard_of(ObjectId(opened.object_id))
+        return ranked and is_sound and self.local.peer in opened.candidates
 
     # marks
 
@@ -340,14 +340,15 @@ class Candidate:
         return effects + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:
-        plain = open_with(offered.part, offered.shares, "resources", ObjectId(offered.open.object_id))
-        if plain is None:
+        unsealed = open_with(offered.part, offered.shares, "resources", ObjectId(offered.open.object_id))
+        if unsealed is None:
             return []
+        plain, key = unsealed
         try:
             resources = decode(plain, Resources)
         except WireInvalid:
             return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
-        if not is_asked_for(self.local, offered.open, resources, offered.shares):
+        if not is_asked_for(self.local, offered.open, resources, key):
             log.warning("round %s asked for resources that differ from its workload's", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.DEMAND_NOT_ANCHORED))]
         if not self._marks.allow(offered.open, offered.offer):
@@ -378,6 +379,9 @@ class Candidate:
             if len(before.union(taken, [replica])) > share:
                 break
             key = offered.open.key_of(replica)
+            if not self.lives.may_enter(key.object_id, (one.key for one in self._holdings.bindings())):
+                unable = True
+                break
             if self._is_promised(offered, key) or not self._may_have_data_of(offered.found, replica):
                 continue
             if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, besides=key)):
@@ -429,6 +433,7 @@ class Candidate:
         try:
             if not found.envelope.trial:  # a question uses up no node's turn
                 self._counters.raise_to(TAKEN + found.owner, self.local.wall_s())
+            self.lives.enter(found.object_id)
             self._holdings.reserved(binding, held=held)
         except StorageUnavailable as error:
             log.error("a replica is declined: %s", error.message)

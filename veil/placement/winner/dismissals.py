@@ -1,4 +1,4 @@
-"""A holder judges a coordinator's word that it is to stop a replica which the committee guards.
+"""A holder judges a coordinator's word that it is to stop a replica.
 
 A replica without a holder can be won by any eligible node. So a coordinator that could end a replica at will could get its keys
 in two steps. The holder obeys where it sees the reason itself, or where one organisation cannot have made the word up.
@@ -10,6 +10,7 @@ from veil.placement.rules.eligibility import WORKLOAD, anchored
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Generation, ObjectId, PeerId, ReplicaKey
+from veil.wire.policy import FIRST_HAND_SINCE
 
 CHANGE_LEASES = 10
 """For how many leases after a workload has changed its coordinator chooses which replicas stay."""
@@ -34,10 +35,20 @@ class Dismissals:
                 known = before.get(object_id)
                 self._changes[object_id] = known if known and known[0] == row.generation else (row.generation, self.local.now())
 
-    def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
-        """True if the replica is to stop on the word of ``peer``; ``kept_s`` is when a coordinator last let it run."""
+    def is_founded_unguarded(self, key: ReplicaKey, peer: PeerId) -> bool:
+        """True if a replica that another node may hold too is to stop. A stand-in's word alone does not end it."""
+        if self.local.view.policy().least_version < FIRST_HAND_SINCE or not self._is_wanted(key):
+            return True
+        return self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()) or self._is_seconded(key, peer)
+
+    def _is_wanted(self, key: ReplicaKey) -> bool:
         found = anchored(self.local.view, key.object_id)
-        if found is None or found.generation != key.generation or (is_above(found, key) and not may_stay_above(found)):
+        return found is not None and found.generation == key.generation and (may_stay_above(found) or not is_above(found, key))
+
+    def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
+        """True if a guarded replica is to stop on the word of ``peer``; ``kept_s`` is when a coordinator last let it run."""
+        found = anchored(self.local.view, key.object_id)
+        if found is None or not self._is_wanted(key):
             return True
         if reason == reasons.SUPERSEDED:
             return False  # honest coordinators say so for any later leaf, and the committee gave no key for one

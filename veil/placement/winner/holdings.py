@@ -223,6 +223,11 @@ class Holdings:
         going_on = [key for key, binding in self._held.items() if binding.state != "superseded"]
         return [effect for key in going_on for effect in self._end(key, reasons.NOT_MEMBER)]
 
+    def end_all(self, which: Callable[[ObjectId], bool]) -> Effects:
+        """Ends the replicas of the workloads that count as deleted, whatever the chain has under their names."""
+        over = [key for key, binding in self._held.items() if binding.state != "superseded" and which(key.object_id)]
+        return [effect for key in over for effect in self._end(key, reasons.DELETED)]
+
     def is_ending(self, key: ReplicaKey, *, at_once: bool) -> bool:
         """True if an eviction would change nothing."""
         binding = self._held.get(key)
@@ -308,9 +313,13 @@ class Holdings:
 
     def _is_to_stop(self, binding: Binding, peer: PeerId, reason: str) -> bool:
         kept_s = self._progress[binding.key].sole_s
-        if kept_s is None or not self._is_guarded(binding) or self._renewals.says_ended(binding.key):
+        if self._renewals.says_ended(binding.key):
             return True
-        if self._dismissals.is_founded(binding.key, peer, reason, kept_s=kept_s):
+        if kept_s is None or not self._is_guarded(binding):
+            is_founded = self._dismissals.is_founded_unguarded(binding.key, peer)
+        else:
+            is_founded = self._dismissals.is_founded(binding.key, peer, reason, kept_s=kept_s)
+        if is_founded:
             return True
         log.warning("a replica runs on: %s says %s, which this node cannot confirm", peer.hex()[:16], reason)
         return False
@@ -571,7 +580,7 @@ class Holdings:
 
     def _open_template(self, key: ReplicaKey) -> None:
         progress = self._progress[key]
-        plain = open_with(progress.sealed, progress.shares, "template", ObjectId(key.object_id))
-        if plain is not None and not self._held[key].template:
-            self._put(key, replace(self._held[key], template=plain))
+        unsealed = open_with(progress.sealed, progress.shares, "template", ObjectId(key.object_id))
+        if unsealed is not None and not self._held[key].template:
+            self._put(key, replace(self._held[key], template=unsealed[0]))
             progress.shares.clear()

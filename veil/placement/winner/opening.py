@@ -6,10 +6,12 @@ gets no answer.
 """
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import combinations, islice
 from typing import Literal
 
-from veil.errors import CiphertextInvalid, LimitExceeded, Untrusted
+from veil.errors import LimitExceeded, Untrusted
 from veil.fhe.sharing import join_secret
 from veil.objects.padded import is_of
 from veil.objects.sealing import demand_of
@@ -24,6 +26,9 @@ from veil.wire.sealed import open_part
 
 log = logging.getLogger(__name__)
 
+CHOICES_MAX = 512
+"""How many choices of shares are tried: all for a committee of up to 11, and enough for one wrong share in any."""
+
 
 def is_member(local: Local, peer: PeerId, member: int) -> bool:
     """True if ``peer`` is the committee's ``member`` (1-based) in the present epoch or the last. A wrong share opens nothing."""
@@ -31,13 +36,12 @@ def is_member(local: Local, peer: PeerId, member: int) -> bool:
     return any(committee[member - 1 : member] == (peer,) for committee in committees)
 
 
-def is_asked_for(local: Local, opened: Open, figures: Resources, shares: Mapping[int, bytes]) -> bool:
-    """True if the round's demand is that of ``figures``, which ``shares`` opened. In epochs of earlier versions nobody knows."""
+def is_asked_for(local: Local, opened: Open, figures: Resources, key: Secret) -> bool:
+    """True if the round's demand is that of ``figures``, which ``key`` opened. In epochs of earlier versions nobody knows."""
     of, parts = ObjectId(opened.object_id), local.parts_of(opened.epoch)
     found = anchored(local.view, of)
     if parts is None or found is None:
         return False
-    key = Secret(join_secret(shares))
     if parts.encryptor.pads_demands:
         demand = local.demands.get(Digest(opened.demand))
         return demand is not None and _is_of(demand, figures, parts, key)
@@ -59,12 +63,19 @@ def _is_of(content: bytes, figures: Resources, parts: EpochParts, key: Secret) -
 
 def open_with(
     part: SealedPart | None, shares: Mapping[int, bytes], piece: Literal["resources", "template"], object_id: ObjectId
-) -> bytes | None:
-    """Returns the plaintext once there are enough good shares; None until then. Bad shares only make it wait for more."""
+) -> tuple[bytes, Secret] | None:
+    """Returns the plaintext and its key once there are enough good shares; None until then. Wrong ones are left out by trying."""
     if part is None or len(shares) < part.threshold or (part.piece, part.object_id) != (piece, object_id):
         return None
-    try:
-        return open_part(part, Secret(join_secret(shares)))
-    except (Untrusted, CiphertextInvalid) as error:
-        log.warning("a sealed part does not open with %d shares: %s", len(shares), error.message)
-        return None
+    for holders in islice(_choices(list(shares), part.threshold), CHOICES_MAX):
+        with suppress(Untrusted):
+            key = Secret(join_secret({holder: shares[holder] for holder in holders}))
+            return open_part(part, key), key
+    log.warning("a sealed part does not open with the shares of the members %s", sorted(shares))
+    return None
+
+
+def _choices(holders: Sequence[int], size: int) -> Iterator[tuple[int, ...]]:
+    """Yields all choices of ``size`` holders, first those that leave out fewest before their last."""
+    for last in range(max(size, 1) - 1, len(holders)):
+        yield from ((*before, holders[last]) for before in combinations(holders[:last], max(size, 1) - 1))

@@ -10,7 +10,7 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.placement.rounds import CANDIDATES_MAX, REPLICAS_PER_ROUND_MAX, AnyBound, Leaf, Transcript
+from veil.wire.placement.rounds import CANDIDATES_MAX, REPLICAS_PER_ROUND_MAX, AnyBound, Leaf, Members, Transcript
 from veil.wire.scalars import Bytes16, Bytes32, UInt
 from veil.wire.signed import Signed
 
@@ -20,7 +20,6 @@ BOX_MAX_BYTES = 64_000
 Box = Annotated[bytes, Meta(max_length=BOX_MAX_BYTES)]
 """A Signed MarkPart, sealed to its candidate."""
 
-Members = Annotated[tuple[int, ...], Meta(min_length=1, max_length=64)]
 """A quorum, as in ``ReleaseRequest.members``."""
 
 Parts = Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=64)]

@@ -26,6 +26,10 @@ Index = Annotated[int, Meta(ge=0, lt=1000)]
 Replicas = Annotated[tuple[Index, ...], Meta(min_length=1, max_length=REPLICAS_PER_ROUND_MAX)]
 """The numbers of a round's replicas, ascending."""
 
+Member = Annotated[int, Meta(ge=1, le=64)]
+"""A committee member's Shamir index."""
+Members = Annotated[tuple[Member, ...], Meta(min_length=1, max_length=64)]
+
 Place = Annotated[int, Meta(ge=0, lt=CANDIDATES_MAX)]
 """Where a candidate stands in the order that the round decided, from 0."""
 
@@ -146,7 +150,7 @@ class ReleaseRequest(Message, frozen=True, tag="veil/release-request.2"):
     exclusions: Signed
     evaluation: OptionalDigest
     """The digest of the result ciphertexts as reported by a member, empty in the first request of a round."""
-    members: Annotated[tuple[int, ...], Meta(min_length=1, max_length=64)]
+    members: Members
     """The quorum: the 1-based Shamir indices of the members asked, sorted. A partial is made for each of its threshold-sized
     subsets, so that with one member more than the threshold a wrong one shows, and with two more it can be named."""
 
@@ -155,8 +159,8 @@ class Partial(Message, frozen=True, tag="veil/partial.1"):
     """Holds a committee member's partial decryption of the result it evaluated itself; it is small, so others can be shown it."""
 
     round: Bytes16
-    member: Annotated[int, Meta(ge=1, le=64)]
-    members: Annotated[tuple[int, ...], Meta(min_length=1, max_length=64)]
+    member: Member
+    members: Members
     evaluation: Bytes32
     """SHA-256 of the result ciphertexts."""
     transcript: Bytes32
@@ -211,7 +215,7 @@ class ContentKeyShare(Message, frozen=True, tag="veil/key-share.1"):
     round: Bytes16
     piece: Literal["resources", "template"]
     part: Bytes32
-    member: Annotated[int, Meta(ge=1, le=64)]
+    member: Member
     share: bytes
 
 

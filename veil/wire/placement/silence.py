@@ -9,17 +9,16 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
+from veil.wire.placement.rounds import Member, Members
 from veil.wire.scalars import Bytes16, UInt
 from veil.wire.signed import Signed
-
-Member = Annotated[int, Meta(ge=1, le=64)]
 
 
 class UnansweredRequest(Message, frozen=True, tag="veil/unanswered.1"):
     """The coordinator asks a member that has released its part to pass the signed ReleaseRequest on to ``members``."""
 
     request: Signed
-    members: Annotated[tuple[Member, ...], Meta(min_length=1, max_length=64)]
+    members: Members
 
 
 class Answered(Message, frozen=True, tag="veil/answered.1"):

@@ -8,13 +8,14 @@ import pytest
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment
 from tests.unit.objects.world import namespace, valid
+from tests.unit.placement.simulator.doubles import MemoryJournal
 from veil.api.targets import Options, parse_target
 from veil.errors import NotFound, Untrusted
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.instances.claims import kept_data
 from veil.node.instances.present_replicas import PresentReplicas
-from veil.node.instances.replicas import desired_instances
 from veil.objects.contents import Contents
+from veil.placement.winner.lives import EnteredLives
 from veil.store.journal import Binding
 from veil.store.rows import ObjectRow
 from veil.types import Address, Digest, Generation, LogOptions
@@ -100,21 +101,24 @@ async def test_the_next_owner_mounts_no_held_data_and_enters_no_replica_that_is_
         left = await used_and_deleted(home)
         await taken(home, left)
         there = home.world.nodes[1].projection
-        assert not desired_instances([left.bound], there, caught_up=True)
         assert left.mounts[0].partition("/")[0] not in kept_data(there).homes
         own = replace(left.bound, generation=Generation(home.store.get("Workload", "default", "web")["metadata"]["generation"]))
         assert home.mounts(own, 1) not in (None, left.mounts)
-        both = dict.fromkeys((left.bound.key, own.key), ("Error", "its last line"))
-        agent, meter = Mock(words=lambda: both), Mock(used=AsyncMock(return_value=[Mock(key=key) for key in both]))
-        sessions = PresentReplicas(agent, meter, there)
-        assert list(sessions.words()) == [one.key for one in await sessions.used([WEB])] == [own.key]
-        assert sessions.logs(own.key, LogOptions()) is agent.sessions.logs.return_value
+        agent = Mock(words=lambda: {own.key: ("Error", "its last line")})
+        meter = Mock(used=AsyncMock(return_value=[Mock(key=own.key)]))
+        view = Mock(life=lambda of: there.life(of).name)
+        lives = EnteredLives(view, MemoryJournal().counters)
+        sessions = PresentReplicas(agent, meter, lives.is_outlived)
+        assert (sessions.words(), await sessions.used([WEB])) == ({}, [])
         with pytest.raises(NotFound):
             sessions.logs(left.bound.key, LogOptions())
         with pytest.raises(NotFound):
             await sessions.open_exec(left.bound.key, "main", ["env"], tty=False)
         with pytest.raises(NotFound):
             await sessions.open_port(left.bound.key, 80)
+        lives.enter(WEB)
+        assert list(sessions.words()) == [one.key for one in await sessions.used([WEB])] == [own.key]
+        assert sessions.logs(own.key, LogOptions()) is agent.sessions.logs.return_value
 
 
 async def test_a_later_life_from_before_the_update_keeps_its_parts_and_its_data() -> None:

@@ -21,7 +21,6 @@ from tests.unit.placement.simulator.doubles import (
 )
 from veil.errors import FheUnavailable, LimitExceeded, Untrusted
 from veil.fhe.encoding import SLOTS, default_encoding
-from veil.fhe.sharing import split_secret
 from veil.identity import Identity
 from veil.objects.padded import DemandPads
 from veil.objects.sealing import EpochKeys, encrypt_demand
@@ -200,9 +199,8 @@ def test_a_winner_takes_what_its_figures_ask_for_and_nothing_else(homes):
     demand = home.demand(key=key)
 
     def takes(figures, sent, content=b"", with_key=key):
-        shares = dict(enumerate(split_secret(with_key.reveal(), 3, THRESHOLD), 1))
         winner.demands.keep(opened(sent).demand, content or encode(sent))
-        return is_asked_for(winner, opened(sent), figures, shares)
+        return is_asked_for(winner, opened(sent), figures, with_key)
 
     assert takes(resources(), demand)
     assert not takes(resources(2000), demand)
@@ -213,7 +211,7 @@ def test_a_winner_takes_what_its_figures_ask_for_and_nothing_else(homes):
     assert evaluated(question) is not None, "members cannot see what is asked"
     assert not takes(resources(), question)
     winner.demands = AskedDemands()
-    assert not is_asked_for(winner, opened(demand), resources(), dict(enumerate(split_secret(key.reveal(), 3, THRESHOLD), 1)))
+    assert not is_asked_for(winner, opened(demand), resources(), key)
 
 
 def test_an_offer_waits_for_the_demand_of_its_round(homes):
