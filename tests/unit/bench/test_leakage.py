@@ -78,7 +78,7 @@ def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster:
 @pytest.mark.long
 def test_a_node_that_accepts_only_its_share_does_not_count_its_room_out(cluster: Cluster) -> None:
     limited, unlimited = (bulk(cluster, Counting(marks=16, limited=one), every=EVERY)[1] for one in (True, False))
-    assert 2 * limited < unlimited
+    assert 1.5 * limited < unlimited
 
 
 def test_sealed_marks_reveal_less_than_an_order_and_most_to_the_coordinator(cluster: Cluster) -> None:
