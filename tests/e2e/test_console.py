@@ -142,7 +142,7 @@ def _break_it(page: Any) -> None:
     text.fill(text.input_value().replace("32Mi", "200Gi"))
     _apply(page)
     why = page.locator(".reason", has_text="NoNodeFits")
-    expect(why).to_contain_text("Ask for less, or add a node", timeout=PLACED_MS)
+    expect(why).to_contain_text("Ask for less, make room, or add a node", timeout=PLACED_MS)
     expect(page.get_by_role("gridcell", name="Running")).to_have_count(2)
 
 

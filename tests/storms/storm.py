@@ -13,7 +13,7 @@ from tests.storms.logs import evaluation_s, read_logs
 from tests.storms.machine import Machine
 from tests.storms.meanwhile import meanwhile
 from tests.storms.report import Report, held_by
-from tests.storms.user import User, forms_in, running_in
+from tests.storms.user import User, forms_in, running_in, without_template
 from tests.storms.watch import LOOK_S, Watch
 from tests.storms.weather import Weather
 
@@ -136,6 +136,9 @@ class Storms:
 
     def _shows_what_is_wanted(self, answer: str) -> str:
         """Of several possible wishes the one that the first node shows is that of all."""
+        if unfetched := without_template(answer):
+            self._forgotten = set(unfetched)
+            return f"the templates of {unfetched} are missing"
         shown = forms_in(answer)
         lost = {name: shown.get(name) for name, forms in self._user.possible.items() if shown.get(name) not in forms}
         self._forgotten = set(lost)

@@ -155,6 +155,11 @@ def running_in(instances: str) -> list[str]:
     return [item["metadata"]["name"] for item in items if item.get("status", {}).get("phase") == "Running"]
 
 
+def without_template(workloads: str) -> list[str]:
+    """Returns the workloads whose template the node has yet to fetch."""
+    return [item["metadata"]["name"] for item in json.loads(workloads)["items"] if "template" not in item["spec"]]
+
+
 def forms_in(workloads: str) -> dict[str, Form]:
     """What `veil get workloads -o json` says is wanted."""
     found = {}

@@ -68,7 +68,9 @@ async def test_the_work_begins_only_when_nothing_is_left_to_refuse(
     await place.refused(1, "(0.6.0)", *command)
     statuses[1]["version"] = "0.7.0"
     await place.refused(1, "none.yaml cannot be read", *command)
-    monkeypatch.setattr(joint_ceremony, "read_committee", Mock())
+    monkeypatch.setattr(joint_ceremony, "read_committee", Mock(return_value=Mock(peers=(parse_peer_id(other),))))
+    await place.refused(1, "(0.7.0)", *command)
+    statuses[1]["version"] = "0.8.0"
     await place.refused(2, "carries the ceremony's messages", *command)
     assert (work.called, harden.called) == (False, True)
 

@@ -342,12 +342,13 @@ async def test_an_exec_is_no_event(bench: Bench) -> None:
     async with watching(bench.runtime) as seen:
         await bench.runtime.exec("quiet", TALKING_EXEC)
         await bench.runtime.stop("quiet", grace_s=PATIENCE_S)
+        ended = RuntimeEvent(kind=EventKind.EXITED, id="quiet", exit_code=143)
 
         async def check() -> bool:
-            return len(seen) >= 2
+            return ended in seen
 
         await eventually(check)
-    assert seen[1:] == [RuntimeEvent(kind=EventKind.EXITED, id="quiet", exit_code=143)]
+    assert seen[1:] in ([ended], [RuntimeEvent(kind=EventKind.STARTED, id="quiet"), ended]), "its own start can be told late"
 
 
 async def test_a_second_driver_adopts(bench: Bench) -> None:

@@ -76,6 +76,7 @@ def knows_no_holders(node):
 
 def obeys(node):
     node.core.holdings._is_guarded = lambda binding: False
+    node.core.holdings._is_to_stop = lambda binding, peer, reason: True
 
 
 def believes_the_mesh(node):
