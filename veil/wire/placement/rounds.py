@@ -28,7 +28,8 @@ Replicas = Annotated[tuple[Index, ...], Meta(min_length=1, max_length=REPLICAS_P
 
 Member = Annotated[int, Meta(ge=1, le=64)]
 """A committee member's Shamir index."""
-Members = Annotated[tuple[Member, ...], Meta(min_length=1, max_length=64)]
+Members = Annotated[tuple[Annotated[int, Meta(ge=1)], ...], Meta(min_length=1, max_length=64)]
+"""Several such indices. Their reader compares them with the size of the committee."""
 
 Place = Annotated[int, Meta(ge=0, lt=CANDIDATES_MAX)]
 """Where a candidate stands in the order that the round decided, from 0."""

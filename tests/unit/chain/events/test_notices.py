@@ -49,7 +49,7 @@ async def test_what_is_stricter_or_no_limit_applies_at_once_beside_what_waits(wo
 
 async def test_only_a_policy_that_is_weaker_still_begins_the_notice_again(world: World) -> None:
     await after(world, 2 * DAY_S, min_candidates=6)
-    assert (await after(world, DAY_S, profile="precise")).min_candidates == 6
+    assert (await after(world, DAY_S, transcript_retention_s=2 * DAY_S)).min_candidates == 6
     await after(world, 2 * DAY_S, min_candidates=5)
     assert (await after(world, 2 * DAY_S, min_candidates=1)).min_candidates == 6
     assert (await after(world, DAY_S)).min_candidates == 1

@@ -6,32 +6,19 @@ import pytest
 
 from tests.unit.placement.committee.key_requests import decided, told_of_nothing
 from tests.unit.placement.histories.twins import announces_nothing
+from tests.unit.placement.lying.held import announce, bound_to
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.fencing import FencedWorld
 from tests.unit.placement.simulator.table import Table
 from veil.placement import reasons
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.committee.holders import LISTEN_RENEWALS, KnownHolders
-from veil.placement.log.leaves import make_bound
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import LAN
 from veil.wire.codec import digest
 from veil.wire.placement.holders import HELD_MAX, Holding, digest_of
-from veil.wire.placement.rounds import Leaf, RenewReply
+from veil.wire.placement.rounds import RenewReply
 from veil.wire.policy import FIRST_HAND_SINCE
-
-
-def bound_to(table, peer, replica, *, round=b"an earlier round", appended=True):
-    fields = {"object_id": table.workload.id, "generation": 1, "epoch": 1, "transcript": bytes(32), "checked": True}
-    sequence = len(table.view.log(table.shard)) + 1
-    bound = make_bound(table.shard, sequence, [Leaf(salt=bytes(32), replica=replica, round=round, peer=peer, **fields)], 0)
-    if appended:
-        table.view.append(table.shard, sequence, bound.root, sender=f"operator-{table.coordinator}")
-    return bound
-
-
-def announce(holders, peer, *bounds):
-    return holders.on_holding(peer, Holding(whole=True, added=bounds, dropped=(), digest=digest_of(map(digest, bounds)))).agrees
 
 
 @pytest.fixture
