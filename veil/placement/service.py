@@ -56,6 +56,7 @@ from veil.placement.log.leaves import hash_of
 from veil.placement.outbox import ATTEMPT_S, Outbox
 from veil.placement.pad_work import PadWork
 from veil.placement.ports import CapacityPort, ClusterView, EpochParts, PlacementJournal, ReportPort, WantedReplica
+from veil.placement.reasons import DELETED
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import PlacementSettings
@@ -239,8 +240,7 @@ class PlacementService:
 
     def end_outlived(self) -> None:
         """Ends those replicas. The view must have caught up with the chain."""
-        if effects := self._core.holdings.end_all(self.is_outlived):
-            self._perform(effects)
+        self._perform(self._core.holdings.give_up(DELETED, self.is_outlived))
 
     def give_up(self) -> None:
         """Ends everything here: this node is no member any more. Level-triggered."""

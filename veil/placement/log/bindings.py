@@ -36,6 +36,7 @@ def _may_stand(local: Local, bound: Bound) -> bool:
     """True if an appended leaf is in its own shard, and names a node that its workload admitted then.
 
     A coordinator can append what no round decided. Later changes of a namespace's list move no replica, so they do not count.
+    With a state channel the append can be half a day later than the binding, so there only the workload's own list counts.
     """
     view, of = local.view, ObjectId(bound.leaf.object_id)
     if bound.shard != shard_of(of):
@@ -43,7 +44,7 @@ def _may_stand(local: Local, bound: Bound) -> bool:
     found, appended = anchored(view, of), view.log_at(bound.shard, bound.sequence)
     if found is None or found.generation != bound.leaf.generation or appended is None:
         return True
-    admitted = organisations_for(view, found.envelope, before=appended.block)
+    admitted = organisations_for(view, found.envelope, before=0 if view.policy().has_channel else appended.block)
     return not admitted or is_among(next((row for row in view.nodes() if row.peer == bound.leaf.peer), None), admitted)
 
 

@@ -6,7 +6,7 @@ in two steps. The holder obeys where it sees the reason itself, or where one org
 
 from veil.placement import reasons
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Generation, ObjectId, PeerId, ReplicaKey
@@ -37,18 +37,15 @@ class Dismissals:
 
     def is_founded_unguarded(self, key: ReplicaKey, peer: PeerId) -> bool:
         """True if a replica that another node may hold too is to stop. A stand-in's word alone does not end it."""
-        if self.local.view.policy().least_version < FIRST_HAND_SINCE or not self._is_wanted(key):
+        found = anchored(self.local.view, key.object_id)
+        if found is None or not _wants(found, key) or self.local.view.policy().least_version < FIRST_HAND_SINCE:
             return True
         return self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()) or self._is_seconded(key, peer)
-
-    def _is_wanted(self, key: ReplicaKey) -> bool:
-        found = anchored(self.local.view, key.object_id)
-        return found is not None and found.generation == key.generation and (may_stay_above(found) or not is_above(found, key))
 
     def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
         """True if a guarded replica is to stop on the word of ``peer``; ``kept_s`` is when a coordinator last let it run."""
         found = anchored(self.local.view, key.object_id)
-        if found is None or not self._is_wanted(key):
+        if found is None or not _wants(found, key):
             return True
         if reason == reasons.SUPERSEDED:
             return False  # honest coordinators say so for any later leaf, and the committee gave no key for one
@@ -66,3 +63,7 @@ class Dismissals:
         said |= {organisations[peer]} if peer in organisations else set()
         trusted = self.local.view.asker(key.object_id).organisations | {organisations.get(self.local.peer)}
         return len(said) > 1 or not said.isdisjoint(trusted)
+
+
+def _wants(found: Anchored, key: ReplicaKey) -> bool:
+    return found.generation == key.generation and (may_stay_above(found) or not is_above(found, key))

@@ -218,15 +218,10 @@ class Holdings:
         if self.holds(key):
             self._capacity.release(key)
 
-    def give_up(self) -> Effects:
-        """Ends all that this node holds, because it is no member any more: other nodes place it anew."""
-        going_on = [key for key, binding in self._held.items() if binding.state != "superseded"]
-        return [effect for key in going_on for effect in self._end(key, reasons.NOT_MEMBER)]
-
-    def end_all(self, which: Callable[[ObjectId], bool]) -> Effects:
-        """Ends the replicas of the workloads that count as deleted, whatever the chain has under their names."""
-        over = [key for key, binding in self._held.items() if binding.state != "superseded" and which(key.object_id)]
-        return [effect for key in over for effect in self._end(key, reasons.DELETED)]
+    def give_up(self, reason: str = reasons.NOT_MEMBER, which: Callable[[ObjectId], bool] = lambda of: True) -> Effects:
+        """Ends this node's replicas of those workloads; by default of all, because it is no member any more."""
+        going_on = [key for key, binding in self._held.items() if binding.state != "superseded" and which(key.object_id)]
+        return [effect for key in going_on for effect in self._end(key, reason)]
 
     def is_ending(self, key: ReplicaKey, *, at_once: bool) -> bool:
         """True if an eviction would change nothing."""

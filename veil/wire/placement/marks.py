@@ -20,8 +20,6 @@ BOX_MAX_BYTES = 64_000
 Box = Annotated[bytes, Meta(max_length=BOX_MAX_BYTES)]
 """A Signed MarkPart, sealed to its candidate."""
 
-"""A quorum, as in ``ReleaseRequest.members``."""
-
 Parts = Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=64)]
 """The Signed MarkParts of one candidate, from members of one quorum."""
 

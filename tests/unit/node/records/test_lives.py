@@ -1,7 +1,7 @@
 """An account that takes a deleted namespace's name gets nothing of what was sealed, stored or run under it."""
 
 from dataclasses import dataclass, replace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
@@ -12,6 +12,7 @@ from tests.unit.placement.simulator.doubles import MemoryJournal
 from veil.api.targets import Options, parse_target
 from veil.errors import NotFound, Untrusted
 from veil.manifest.kubernetes.volume_claims import KIND
+from veil.node.duties import Duties
 from veil.node.instances.claims import kept_data
 from veil.node.instances.present_replicas import PresentReplicas
 from veil.objects.contents import Contents
@@ -143,3 +144,18 @@ async def test_an_owner_that_creates_its_namespace_again_has_a_deleted_claim_bac
         await home.writer.undelete("default", "files")
         await home.apply(deployment("web", "files"))
         assert await home.start("web") == left.mounts
+
+
+@pytest.mark.parametrize("caught_up", [False, True])
+async def test_a_node_ends_what_is_outlived_once_it_has_caught_up_and_seals_none_of_it_again(caught_up: bool) -> None:
+    parts = MagicMock()
+    placement, demands, duties = parts.work.placement, AsyncMock(), Duties(parts)
+    parts.state.follower.caught_up, parts.base.identity.peer_id, parts.upkeep.writer.demands = caught_up, bytes(32), demands
+    placement.bindings.return_value = []
+    await duties._sync_agent()
+    assert placement.end_outlived.called == caught_up
+    old, own = Mock(object_id=WEB), Mock(object_id=object_id("other", "web"))
+    placement.bindings.return_value, placement.is_outlived = [old, own], lambda of: of == WEB
+    parts.keys.epochs.parts = parts.keys.epochs.next_parts = None
+    await duties._complete_demands()
+    demands.complete.assert_awaited_once_with([], [own])

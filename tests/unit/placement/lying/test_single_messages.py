@@ -69,6 +69,13 @@ def test_a_member_passes_on_no_opening_that_candidates_would_ignore(table, why):
     assert asked.passed == []
 
 
+def test_a_second_signature_under_an_opening_makes_no_candidate_silent(table):
+    winner, opened = Winner(table), table.opened()
+    signed = table.signed(table.coordinator, opened)
+    (commit,) = winner.candidate.on_open(winner.coordinator, opened, signed)
+    assert winner.candidate.on_open(winner.coordinator, opened, structs.replace(signed, signature=bytes(64))) == [commit]
+
+
 @pytest.mark.parametrize(
     ("silent", "gone", "one_organisation", "is_released"),
     [
@@ -150,7 +157,10 @@ def test_a_leaf_makes_no_holder_of_an_organisation_that_was_not_admitted_then(ta
         envelope = encode_envelope(structs.replace(named, kind="Namespace", namespace="", name="team"))
         fields = {"kind": KINDS["Namespace"], "object_id": object_id("team", ""), "block": table.view.block - blocks_before}
         table.view.add(replace(row, envelope=envelope, **fields))
-    assert is_held(table, bound_to(table, table.peers[3], 0)) == holds
+    bound = bound_to(table, table.peers[3], 0)
+    assert is_held(table, bound) == holds
+    table.view.channel = True
+    assert is_held(table, bound) == (named_by == "space"), "it may have been bound long before the namespace's list"
 
 
 def test_a_node_holds_replicas_of_one_life_of_a_namespace_at_a_time(table):
@@ -159,7 +169,7 @@ def test_a_node_holds_replicas_of_one_life_of_a_namespace_at_a_time(table):
     table.view.life = lambda of: b"2" * 32
     assert winner.candidate.lives.is_outlived(of)
     assert winner.offer(opened=table.opened(replicas=(1,)))[-1].reason == reasons.CAPACITY_SHORT
-    winner.holdings.end_all(winner.candidate.lives.is_outlived)
+    winner.holdings.give_up(reasons.DELETED, winner.candidate.lives.is_outlived)
     assert (winner.states(), winner.candidate.lives.is_outlived(of)) == (["superseded"], True)
     winner.holdings.stopped(key)
     assert isinstance(winner.offer(opened=table.opened(replicas=(2,)))[-1], Accept)
