@@ -23,10 +23,18 @@ class Artifact:
 @functools.cache
 def load(name: str) -> Artifact:
     """Returns the artifact ``name`` (``VeilRegistry``, ``ERC1967Proxy``). Raises ConfigInvalid when it is nowhere."""
-    package = resources.files("veil")
-    places: list[Traversable] = [package / "contracts" / "artifacts", Path(__file__).parents[2] / "contracts" / "artifacts"]
+    return _load("artifacts", name)
+
+
+def load_released(name: str, release: str) -> Artifact:
+    """Returns the code of ``name`` that an earlier release deployed, without its ABI. Raises ConfigInvalid."""
+    return _load("released", f"{name}-{release}")
+
+
+def _load(folder: str, name: str) -> Artifact:
+    places: list[Traversable] = [resources.files("veil"), Path(__file__).parents[2]]
     for place in places:
-        file = place / f"{name}.json"
+        file = place / "contracts" / folder / f"{name}.json"
         if file.is_file():
             value = json.loads(file.read_text())
             return Artifact(name, value["abi"], bytes.fromhex(value["bytecode"][2:]))

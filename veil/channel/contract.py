@@ -21,6 +21,9 @@ from veil.wire.codec import digest
 
 ARTIFACT = "VeilChannel"
 
+EARLIER_RELEASES = ("0.2.0",)
+"""The first release of each earlier code of the contract. Clusters may still use it."""
+
 LOOKED_BACK_BLOCKS = 1_000
 """How far back anchors are looked for: over three hours of Ethereum, and 100 requests where an endpoint grants ten blocks."""
 
@@ -40,9 +43,10 @@ class Anchor:
     data: Digest
 
 
-def channel_creation(registry: Address) -> bytes:
-    """What makes the contract of a cluster's channel. It needs the role ARBITER to take stakes."""
-    return artifacts.load(ARTIFACT).bytecode + abi_encode(["address", "uint32"], [registry, SPACING_S])
+def channel_creation(registry: Address, release: str = "") -> bytes:
+    """What makes the contract of a cluster's channel, by default this release's. It needs the role ARBITER to take stakes."""
+    artifact = artifacts.load_released(ARTIFACT, release) if release else artifacts.load(ARTIFACT)
+    return artifact.bytecode + abi_encode(["address", "uint32"], [registry, SPACING_S])
 
 
 async def check_channel(chain: RegistryChain, address: Address) -> None:
@@ -64,13 +68,13 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
         )
 
 
-async def is_released(chain: RegistryChain, address: Address) -> bool:
-    """Whether the channel at ``address`` has this release's code, byte for byte."""
-    return await is_made_by(chain.endpoints, address, channel_creation(chain.registry), "Veil channel")
+async def is_released(chain: RegistryChain, address: Address, release: str = "") -> bool:
+    """Whether the channel at ``address`` has the code of ``release``, by default this one, byte for byte."""
+    return await is_made_by(chain.endpoints, address, channel_creation(chain.registry, release), "Veil channel")
 
 
 class AnchorContract(Protocol):
-    """Raises ChainUnavailable, Refused."""
+    """Raises ChainUnavailable, Refused, Untrusted."""
 
     async def last(self) -> int:
         """The newest anchor's number, 0 for none."""
@@ -97,6 +101,7 @@ class ChannelContract:
         self._address = address
         self._contract = Contract(chain.endpoints, address, ARTIFACT)
         self._anchored = PlainLogs(chain.endpoints, address, ANCHORED)
+        self._has_known_code = False
 
     async def last(self) -> int:
         return int((await self._contract.read("head"))[0])
@@ -119,7 +124,21 @@ class ChannelContract:
         await self._send("fork", peer, *signed)
 
     async def _send(self, function: str, *args: object) -> None:
+        """Pays for a call only to code that a release has: one account names the address."""
+        self._has_known_code = self._has_known_code or await self._is_of_a_release()
+        if not self._has_known_code:
+            raise Untrusted(
+                f"the policy names {self._address} as the state channel, and no release has its code: this node sends it nothing",
+                hint="an administrator makes a channel with `veil registry channel`",
+            )
         await self._chain.sender.send(self._address, calldata(function, *args, artifact=ARTIFACT))
+
+    async def _is_of_a_release(self) -> bool:
+        """The oldest comes first, because newer code cannot be made beside an old registry."""
+        for release in (*EARLIER_RELEASES, ""):
+            if await is_released(self._chain, self._address, release):
+                return True
+        return False
 
 
 def _anchor(log: RawLog) -> Anchor:

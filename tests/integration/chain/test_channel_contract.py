@@ -6,7 +6,7 @@ import pytest
 
 from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.conformance.setting import join
-from veil.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
+from veil.channel.contract import EARLIER_RELEASES, Anchor, ChannelContract, channel_creation, check_channel
 from veil.channel.forks import UpdateReceipt
 from veil.channel.signatures import ChannelSignatures
 from veil.errors import ConfigInvalid, Conflict, InvalidInput, Refused, Untrusted
@@ -65,6 +65,25 @@ async def test_a_channel_is_known_by_its_code(deployed: Any, address: Address) -
         await check_channel(client, receipt.contract)
     with pytest.raises(ConfigInvalid, match="not the contract of a state channel"):
         await check_channel(client, deployed.registry)
+
+
+@pytest.mark.parametrize("release", EARLIER_RELEASES)
+async def test_a_node_anchors_in_the_channel_of_an_earlier_release(deployed: Any, release: str) -> None:
+    await join(deployed, 1)
+    receipt = await (await deployed.client()).sender.send(None, channel_creation(deployed.registry, release))
+    contract = ChannelContract(await deployed.client(1), Address(receipt.contract))
+    await contract.anchor(Anchor(1, Digest(b"r" * 32), 3, Digest(b"d" * 32)))
+    assert await contract.last() == 1
+
+
+async def test_a_node_pays_nothing_to_a_contract_that_no_release_has(deployed: Any) -> None:
+    await join(deployed, 1)
+    creation = channel_creation(deployed.registry)
+    receipt = await (await deployed.client()).sender.send(None, bytes([*creation[:-1], creation[-1] + 1]))  # another spacing
+    contract = ChannelContract(await deployed.client(1), Address(receipt.contract))
+    with pytest.raises(Untrusted, match="no release has its code"):
+        await contract.anchor(Anchor(1, Digest(b"r" * 32), 3, Digest(b"d" * 32)))
+    assert await contract.last() == 0
 
 
 async def test_what_an_operator_signed_twice_takes_its_stake(deployed: Any, address: Address) -> None:
