@@ -11,6 +11,7 @@ from functools import lru_cache
 
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.fhe.pads.batch import Made
+from veil.placement.committee.admissions import Admissions
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.committee.holders import KnownHolders
 from veil.placement.committee.member import CommitteeMember
@@ -36,7 +37,7 @@ from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
-from veil.wire.placement import groups, holders, marks, rounds, silence, waiting
+from veil.wire.placement import admission, groups, holders, marks, rounds, silence, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
 from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
@@ -83,6 +84,7 @@ class Core:
             local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen, held_before=self.holders.held_before
         )
         self.relays = Relays(local, self.member)
+        self.admissions = Admissions(local)
         self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
         self.trials = TrialAnswers(local, reports)
         self.leases = LeaseTable(local)
@@ -182,6 +184,10 @@ class Core:
     def _dispatch_of_delay(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
         """Handles what is said when a member is silent, or a replica has to wait."""
         match message:
+            case admission.RoundQueue():
+                return self.admissions.on_queue(sender, message)
+            case admission.RoundAdmission():
+                return self.coordinator.on_admission(sender, message)
             case silence.UnansweredRequest():
                 return self.relays.on_unanswered(sender, message)
             case silence.Answered():
@@ -286,7 +292,7 @@ class Core:
         steps: list[Callable[[], Effects]] = [
             *(role.tick for role in (self.probes, self.holders, self.room, self.own_pads, self.held_pads, self.trials)),
             self.member.look_again,
-            *(role.tick for role in (self.relays, self.keys, self.offers, self.candidate)),
+            *(role.tick for role in (self.admissions, self.relays, self.keys, self.offers, self.candidate)),
             lambda: self._look_at_holdings(view_changed),
             self.coordinator.view_changed if view_changed else self.coordinator.tick,
         ]

@@ -8,6 +8,7 @@ from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement.local import Local
 from veil.types import ClusterId, Digest, PeerId, RoundId
 from veil.wire.codec import Message, decode
+from veil.wire.placement.admission import RoundAdmission, RoundQueue
 from veil.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, TrialAnswer
 from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
@@ -68,6 +69,8 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         PlacesHeld,
         Release,
         ReleaseRequest,
+        RoundAdmission,
+        RoundQueue,
         SealedRelease,
         Silences,
         Silent,

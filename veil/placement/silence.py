@@ -19,16 +19,25 @@ class SilentMembers:
 
     def __init__(self) -> None:
         self._found: OrderedDict[tuple[bytes, PeerId], None] = OrderedDict()
+        self._last: PeerId | None = None
 
     def has(self, round: bytes, member: PeerId) -> bool:
         return (round, member) in self._found
+
+    def was_last(self, member: PeerId) -> bool:
+        """True if ``member`` is the one that was found silent last, and no round has had its answer since."""
+        return member == self._last
+
+    def answered(self, member: PeerId) -> None:
+        self._last = None if member == self._last else self._last
 
     def take(self, cluster: ClusterId, epoch: KeyEpoch, said: Silent, statements: Sequence[Signed]) -> bool:
         """Notes ``said`` and returns True, if enough members of ``epoch`` signed it. Raises SignatureInvalid, WireInvalid."""
         signers = {one.signer for one in statements if open_signed(one, cluster, Silent) == said}.intersection(epoch.committee)
         if said.epoch != epoch.epoch or said.member > len(epoch.committee) or len(signers) < epoch.threshold:
             return False
-        self._found[said.round, PeerId(epoch.committee[said.member - 1])] = None
+        self._last = PeerId(epoch.committee[said.member - 1])
+        self._found[said.round, self._last] = None
         while len(self._found) > SILENCES_REMEMBERED_MAX:
             self._found.popitem(last=False)
         return True

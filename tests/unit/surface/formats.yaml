@@ -202,6 +202,8 @@ messages:
     veil/silences.1: "0.8.0"
     veil/try-again.1: "0.8.0"
     veil/still-waiting.1: "0.8.0"
+    veil/round-queue.1: "0.8.0"
+    veil/round-admission.1: "0.8.0"
   requests between nodes:
     veil/epoch-consent.1: "0.8.0"
     veil/consents-question.1: "0.8.0"

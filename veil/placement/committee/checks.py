@@ -223,10 +223,14 @@ def candidates_are_complete(case: Case) -> Objection | None:
     able -= excluded_nodes(case.local.view.nodes(), able, case.exclusions)
     profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
     circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
-    if isinstance(case.open, DrawnOpen) and case.open.draw > draws.DRAWS_AHEAD_MAX + case.decided():
+    view, opened = case.local.view, case.open
+    is_ahead = isinstance(opened, DrawnOpen) and opened.draw > draws.DRAWS_AHEAD_MAX + case.decided()
+    if is_ahead and not draws.is_any_draw_allowed(view, found):
         return Objection(reasons.CANDIDATES_WRONG, "the draw of candidates is further ahead than the decisions so far allow")
-    if isinstance(case.open, DrawnOpen) and circuit:
-        expected = draws.drawn(case.local.view, found, Term(case.open.term), case.open.draw, able, circuit)
+    if isinstance(opened, DrawnOpen) and circuit:
+        term, places = Term(opened.term), circuit.candidates
+        among = draws.Draws(view=view, found=found, term=term, able=able, places=places, replicas=opened.replicas)
+        expected = among.candidates(opened.draw)
     else:
         expected = candidates_of(found.seed, RoundId(case.open.round), able, circuit) if circuit else ()
     if listed == expected:

@@ -6,16 +6,19 @@ they come to an end.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from veil.placement import reasons
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.conditions import condition_of
 from veil.placement.coordinator.offers import Handout
 from veil.placement.coordinator.outcome import RoundFailure
+from veil.placement.coordinator.round import Round
 from veil.placement.rules.eligibility import circuit_of, mark_steps, marks_asked
 from veil.placement.rules.mark_counts import OfferAnswers, marks_for
 from veil.placement.rules.policies import Manner
 from veil.placement.settings import DISPUTES_MAX
+from veil.types import PeerId
 from veil.wire.nodes import KeyEpoch, Profile
 from veil.wire.placement.rounds import Open
 
@@ -32,6 +35,31 @@ def handout_for(epoch: KeyEpoch, profile: Profile, manner: Manner, group: Sequen
     steps, progress = mark_steps(epoch, profile, candidates), group[0].progress
     marks = marks_for(manner, len(group), steps, progress)
     return Handout(manner, progress, marks, marks_all=marks == steps[-1])
+
+
+def search_on(backlog: Backlog, group: Sequence[BacklogEntry], alike: Sequence[BacklogEntry], round: Round) -> bool:
+    """Moves the search on after a round that left ``group``. True if its nodes are full, and others are asked at once.
+
+    ``alike`` are further replicas that wait, and for which a node is as full as for these.
+    """
+    failed, opened, before = round.failed, round.open, group[0].search
+    assert failed is not None, "the round left replicas"
+    search = replace(before, draw=0 if failed.reason == reasons.CANDIDATES_WRONG else round.slice.draw)
+    answers, epoch = failed.answers, round.parts.key_epoch
+    has_none = failed.reason == reasons.NO_NODE_FITS if answers is None else _is_exhausted(epoch, opened, answers)
+    if round.decided and (has_none or answers is None or answers.taken or not round.slice.sought):
+        search = replace(search, draw=search.draw + 1)
+    is_full = round.decided and has_none and opened.optimistic
+    if is_full:
+        search = search.after_full([PeerId(peer) for peer in opened.candidates], round.slice.sought)
+    for entry in (*group, *(entry for entry in alike if entry.search == before)):
+        entry.search = search
+    if not (is_full and search.goes_on):
+        return False
+    backlog.follow_up(group, group[0].progress.after_none_fits() if epoch.seals_marks else group[0].progress, optimistic=True)
+    for entry in group if not search.is_retry else ():
+        entry.decisions = max(0, entry.decisions - 1)  # the first search is owed to it, however large the cluster is
+    return True
 
 
 def try_again(backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failed: RoundFailure) -> bool:
@@ -79,14 +107,22 @@ def _follow_up(
     If all that fit were marked and none got an offer, the optimistic decision is still due: a liar that always fits must not
     keep it away.
     """
-    circuit, candidates = circuit_of(epoch, opened.circuit), len(opened.candidates)
-    assert circuit is not None, "the coordinator chose the circuit from this epoch"
-    marks = marks_asked(circuit, candidates)
-    exhausted = marks == candidates and not answers.taken and not answers.refused
+    exhausted = _is_exhausted(epoch, opened, answers)
     if exhausted and opened.optimistic:
         return False
     if failed.reason == reasons.DECRYPTION_DISPUTED or (answers.refused and failed.reason in TOLD_REFUSALS):
         for entry in group:
             entry.refusal = failed
-    backlog.follow_up(group, group[0].progress.after(answers, marks), optimistic=opened.optimistic or exhausted)
+    backlog.follow_up(group, group[0].progress.after(answers, _marks(epoch, opened)), optimistic=opened.optimistic or exhausted)
     return True
+
+
+def _is_exhausted(epoch: KeyEpoch, opened: Open, answers: OfferAnswers) -> bool:
+    """True if all nodes that fit were marked, and none got an offer."""
+    return _marks(epoch, opened) == len(opened.candidates) and not answers.taken and not answers.refused
+
+
+def _marks(epoch: KeyEpoch, opened: Open) -> int:
+    circuit = circuit_of(epoch, opened.circuit)
+    assert circuit is not None, "the coordinator chose the circuit from this epoch"
+    return marks_asked(circuit, len(opened.candidates))

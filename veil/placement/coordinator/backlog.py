@@ -6,10 +6,11 @@ news of room, as far as the replica has credit (:mod:`veil.placement.coordinator
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.coordinator.waiting.credit import Credit
+from veil.placement.coordinator.waiting.search import RoomSearch
 from veil.placement.local import Local
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.draws import DRAWS_AHEAD_MAX
@@ -63,7 +64,7 @@ class BacklogEntry:
     """What the decisions since the last back-off came to, where marks are sealed."""
     refusal: RoundFailure | None = None
     """The last refusal since the back-off that the user should hear of, where marks are sealed."""
-    draw: int = 0
+    search: RoomSearch = field(default_factory=RoomSearch)
     """Which nodes the next attempt asks, where it cannot ask all."""
     setting: object = None
     """Says what the last outcome depended on; when it changes, a new attempt is due."""
@@ -148,7 +149,7 @@ class Backlog:
             entry.decisions, entry.pause = 0, pause
             entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
             if due_s > now + 2 * settings.backoff_max_s:  # members will have forgotten the decisions that allow a later draw
-                entry.draw %= DRAWS_AHEAD_MAX + 1
+                entry.search = replace(entry.search, draw=entry.search.draw % (DRAWS_AHEAD_MAX + 1))
             _forgive(entry)
 
     def wait_for_room(self, group: Sequence[BacklogEntry], setting: object) -> None:
@@ -174,6 +175,7 @@ class Backlog:
         has_news = self.local.now() < self._news_s + self.local.settings.lease_s
         entry.pause, entry.due_s = pause, pause.earliest_s if has_news else due_s
         entry.attempts, entry.optimistic, entry.progress = min(attempts, ATTEMPTS_COUNTED_MAX), optimistic, AFTER_BACK_OFF
+        entry.search = RoomSearch(is_retry=optimistic)
 
     def soon(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
         """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""
@@ -198,13 +200,6 @@ class Backlog:
         entry.insisted |= disputed
         entry.disputes += 1
 
-    def draw_on(self, entry: BacklogEntry, *, decided: bool, refused: bool) -> None:
-        """Chooses the next draw after an attempt that placed nothing.
-
-        After a decision other nodes are asked; ``refused``: members know of fewer decisions.
-        """
-        entry.draw = 0 if refused else entry.draw + decided
-
     def reconsider(self, entry: BacklogEntry, setting: object) -> None:
         """Makes the entry due at once if ``setting`` differs from what its last outcome depended on."""
         if entry.setting is not None and entry.setting != setting:
@@ -224,7 +219,7 @@ class Backlog:
         """Resets the back-off of a replica that has a place."""
         entry = self._entries.get(key)
         if entry is not None:
-            entry.attempts, entry.due_s, entry.setting, entry.draw = 0, self.local.now(), None, 0
+            entry.attempts, entry.due_s, entry.setting, entry.search = 0, self.local.now(), None, RoomSearch()
             entry.progress, entry.decisions, entry.pause = NO_PROGRESS, 0, None
             _forgive(entry)
 
@@ -233,5 +228,5 @@ def _forgive(entry: BacklogEntry) -> None:
     """Lets all nodes be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()
-    entry.disputes, entry.refusal = 0, None
+    entry.disputes, entry.refusal, entry.search = 0, None, entry.search.again()
     entry.optimistic = entry.relaxed = entry.spent = False

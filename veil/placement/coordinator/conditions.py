@@ -1,7 +1,10 @@
 """Tells users why a replica waits for a node: one reason at a time, and each once."""
 
+from collections.abc import Sequence
+
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
+from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.effects import Effects, Show
 from veil.placement.local import Local
 from veil.placement.rules.eligibility import anchored
@@ -11,6 +14,11 @@ from veil.wire.site_rules import SiteRule
 
 _SITE_REASONS = tuple(rule.value for rule in SiteRule)
 """The message of these names the sites that refuse, so it is shown again when it changes."""
+
+IN_QUEUE = "it waits for its turn"
+
+QUEUE_SHOWN_LEASES = 0.25
+"""How often a place in the queue is shown again, in leases: each change is a message to every home node."""
 
 _CONDITIONS = {
     reason: reason
@@ -51,6 +59,14 @@ def condition_of(reason: str) -> str:
     return _CONDITIONS.get(reason, reasons.QUORUM_MISSING)
 
 
+def _ahead(count: int) -> str:
+    """Returns the count in words. A large one is rounded, so that a long queue changes few messages."""
+    if count <= 1:
+        return "1 workload is ahead" if count else "it is next"
+    rounded = round(count, 1 - len(str(count)))
+    return f"{count} workloads are ahead" if count < 10 else f"about {rounded} workloads are ahead"
+
+
 class Conditions:
     """Remembers the reason that was shown for each replica that this node is to place."""
 
@@ -58,6 +74,8 @@ class Conditions:
         self.local = local
         self._leases = leases
         self._shown: dict[ReplicaKey, tuple[str, str]] = {}
+        self._queue_due_s: float | None = None
+        """When the queue is shown next; None while nothing waits."""
 
     def __contains__(self, key: ReplicaKey) -> bool:
         """True if a reason was shown for the replica."""
@@ -82,12 +100,26 @@ class Conditions:
         if lease is not None:
             lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason
             return []
-        is_known = before == reason and (reason not in _SITE_REASONS or said == message)
+        is_known = before == reason and (said == message or not (reason in _SITE_REASONS or IN_QUEUE in said + message))
         if is_known or (busy and before in _CONDITIONS.values()):
             return []
         self._shown[key] = reason, message
         message = message[:REASON_MAX_CHARS]
         return [Show(key, InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s()))]
+
+    def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue) -> Effects:
+        """Shows now and then how many workloads are ahead of each of ``waiting``. A wait of a moment is not worth a message."""
+        now, settings = self.local.now(), self.local.settings
+        if not waiting:
+            self._queue_due_s = None
+        elif self._queue_due_s is None:
+            self._queue_due_s = now + settings.commit_s / 2
+        if self._queue_due_s is None or now < self._queue_due_s:
+            return []
+        self._queue_due_s = now + QUEUE_SHOWN_LEASES * settings.lease_s
+        messages = (f"{IN_QUEUE}: {_ahead(queue.ahead_of(place))}" for place in range(len(waiting)))
+        told = zip(waiting, messages, strict=True)
+        return [effect for keys, message in told for key in keys for effect in self.show(key, reasons.PLACING, message)]
 
     def told(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:
         """Returns the reason and the message that the user gets: room on other nodes would not help a replica that has data."""

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from veil.placement import reasons
 from veil.placement.coordinator.appends import Appended, ShardAppends, WaitingLeaf
-from veil.placement.coordinator.attempts import behind_no_room, condition_after, handout_for, try_again
+from veil.placement.coordinator.attempts import behind_no_room, condition_after, handout_for, search_on, try_again
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.conditions import Conditions
 from veil.placement.coordinator.countersigner import Countersigner
@@ -26,7 +26,9 @@ from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.coordinator.unappended import Unappended
+from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.coordinator.waiting.handover import Handover
+from veil.placement.coordinator.waiting.search import next_slice
 from veil.placement.coordinator.winners import Winners
 from veil.placement.effects import Append, Effects, KeepLeaf, ReplicaGone, TakeTurn
 from veil.placement.local import Local
@@ -34,7 +36,7 @@ from veil.placement.log.leaves import key_of
 from veil.placement.ports import EpochParts, WantedReplica
 from veil.placement.rules.apart import NO_RULES, Tally
 from veil.placement.rules.company import has_company, strangers_of
-from veil.placement.rules.draws import places_max
+from veil.placement.rules.draws import Draws, places_max
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
 from veil.placement.rules.groups import group_size, places_with
 from veil.placement.rules.numbers import is_above, may_stay_above
@@ -46,6 +48,7 @@ from veil.placement.turns import Turns
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
 from veil.wire.objects import DemandEnvelope
+from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.groups import PlacesHeld
 from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, SealedRelease
@@ -79,6 +82,7 @@ class Coordinator:
         leases.knows_for = self.shards.knows_for
         self.backlog = Backlog(local)
         self.pace = RoundPace(local)
+        self.queue = CommitteeQueue(local)
         self.notes = Notes()
         self._openings = RoundOpenings(local)
         self._turns: Turns[bytes] = Turns()
@@ -201,6 +205,10 @@ class Coordinator:
         round = self._rounds.get(RoundId(said.round))
         return round.on_silent(signer, said, signed) + self._after(round) + self._open_rounds() if round else []
 
+    def on_admission(self, signer: PeerId, answer: RoundAdmission) -> Effects:
+        self.queue.on_admission(signer, answer)
+        return self._open_rounds()
+
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
         round = self._rounds.get(RoundId(accept.round))
         if round:
@@ -266,25 +274,28 @@ class Coordinator:
     # rounds
 
     def _open_rounds(self) -> Effects:
-        """Opens as many rounds as the committee takes: namespaces in turn, and in each the workload that is due longest."""
-        effects: Effects = []
-        if not self._has_room():
-            return effects
+        """Opens as many rounds as the committee admits: namespaces in turn, and in each the workload that is due longest."""
+        if self.queue.is_waiting:
+            return self.queue.tell(self._undecided(), None)
         under_way = self._under_way()
         due = self.backlog.due(lambda key: key not in under_way and self._is_unheld(key))
+        effects: Effects = []
+        waiting: list[list[BacklogEntry]] = []
         for group in self._turns.order(due, lambda group: group[0].wanted.object_id[:16]):
-            if self._has_room():
-                effects += self._try(group)
-            else:
-                unheard = [entry for entry in group if entry.wanted.key not in self._conditions]
-                effects += self._show_all(unheard, reasons.PLACING, "it waits for its turn: rounds of other workloads are open")
-        return effects
+            tried = None if waiting or not self._has_room() else self._try(group)
+            effects += tried or []
+            waiting += [group] if tried is None else []
+        effects += self.queue.tell(self._undecided(), len(waiting) if self._has_room() else 0)
+        return effects + self._conditions.show_queue([[entry.wanted.key for entry in group] for group in waiting], self.queue)
+
+    def _undecided(self) -> list[RoundId]:
+        return [round.id for round in self._rounds.values() if round.undecided]
 
     def _has_room(self) -> bool:
-        return self.pace.allows(sum(round.undecided for round in self._rounds.values()))
+        return self.pace.allows(len(self._undecided()))
 
-    def _try(self, group: list[BacklogEntry]) -> Effects:
-        """Tries to open one round for all of ``group``, which are replicas of one workload."""
+    def _try(self, group: list[BacklogEntry]) -> Effects | None:
+        """Tries to open one round for all of ``group``, which are replicas of one workload. None if only its turn is missing."""
         object_id, generation, _ = group[0].wanted.key
         shard = shard_of(object_id)
         found = anchored(self.local.view, object_id)
@@ -335,7 +346,7 @@ class Coordinator:
         newest_s = max(entry.since_s for entry in group)
         return known < found.envelope.replicas and self.local.now() < newest_s + self.local.settings.gather_s
 
-    def _open(self, group: list[BacklogEntry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects:
+    def _open(self, group: list[BacklogEntry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects | None:
         key, view, profile = group[0].wanted.key, self.local.view, self.local.view.policy().profile
         members = self._members(parts, key.object_id)
         if not view.reads_policy():
@@ -352,9 +363,8 @@ class Coordinator:
                 group, reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their permission"
             )
         absent, most = self._exclusions(group[0], able), places_max(parts.key_epoch, profile)
-        left = narrowed(
-            view, found, group, absent, holders=self._holders(found), certain=self._openings.certain(absent), most=most
-        )
+        holders = self._holders(found)
+        left = narrowed(view, found, group, absent, holders=holders, certain=self._openings.certain(absent), most=most)
         if left.obstacle is not None:
             return self._postpone(group, *left.obstacle)
         asked, exclusions, held = left.asked, left.exclusions, self._is_held(group[0])
@@ -367,12 +377,19 @@ class Coordinator:
             group = group[:1]
         if asked <= handout.progress.refused:
             return self._postpone(group, reasons.NO_NODE_FITS, "no eligible node is left to ask", left.tally)
+        if self.queue.is_unanswered:
+            return self._postpone(group, reasons.QUORUM_MISSING, "committee members did not answer in time")
+        if not self.queue.is_admitted:
+            return None
+        term, replicas = self.local.ranking.term(), tuple(entry.wanted.replica for entry in group)
+        among = Draws(view=view, found=found, term=term, able=asked, places=circuit.candidates, replicas=replicas)
+        sliced = next_slice(among, max((entry.search for entry in group), key=lambda one: one.draw), holders.values())
         fields = {
             "shard": shard_of(key.object_id),
-            "term": self.local.ranking.term(),
+            "term": term,
             "object_id": key.object_id,
             "generation": key.generation,
-            "replicas": tuple(entry.wanted.replica for entry in group),
+            "replicas": replicas,
             "epoch": parts.key_epoch.epoch,
             "circuit": circuit.name,
             "demand": demand.demand,
@@ -380,14 +397,15 @@ class Coordinator:
             "excluded": tuple(exclusion.peer for exclusion in exclusions),
             "optimistic": group[0].optimistic,
         }
-        opened = self._openings.make(fields, found, asked, circuit, max(entry.draw for entry in group))
+        opened = self._openings.make(fields, among, circuit, sliced.draw)
         if not self._openings.keeps_company(found, opened, exclusions, most):
             message = "too few nodes of other organisations are left to be asked together"
             return self._postpone(group, reasons.FEW_CANDIDATES, message)
         base = self.shards.news(shard_of(key.object_id))
         self._turns.take(key.object_id[:16])
+        self.queue.used()
         round = Round(self.local, parts, opened, base=base, members=members, handout=handout, exclusions=exclusions, held=held)
-        self._rounds[round.id] = round
+        self._rounds[round.id], round.slice = round, sliced
         self.notes.keep(round.noted)
         if not held:
             self.groups.opened(found, opened, handout.marks)
@@ -462,8 +480,9 @@ class Coordinator:
             return []
         log.info("round %s: %s", round.name, failed.reason)
         for entry in group:
-            self.backlog.draw_on(entry, decided=round.decided, refused=failed.reason == reasons.CANDIDATES_WRONG)
             entry.decisions = entry.decisions + round.decided if len(group) == len(round.keys) else 0
+        if search_on(self.backlog, group, self._alike(group[0]), round):
+            return []
         held = [entry for entry in group if entry.wanted.replica in round.held_elsewhere]
         if held and failed.reason == reasons.HELD_ELSEWHERE:
             return self._postpone(held, *condition_after(failed))  # the others stay due
@@ -475,6 +494,13 @@ class Coordinator:
         if goes_on and failed.reason == reasons.CAPACITY_SHORT and len(group) < len(round.keys):
             return []  # its offers ran out before the room did, and an epoch with open marks has no follow-up decisions
         return self._postpone(group, *condition_after(failed), round.handout.tally)
+
+    def _alike(self, entry: BacklogEntry) -> list[BacklogEntry]:
+        """Returns the template's replicas that are due and can go to the same nodes, which those with data cannot."""
+        object_id, generation, _ = entry.wanted.key
+        found = anchored(self.local.view, object_id)
+        entries = self.backlog.of_template(object_id, generation) if found and not found.envelope.steering.leaves_data else []
+        return [one for one in entries if one.due_s <= self.local.now() and self._is_unheld(one.wanted.key)]
 
     def _is_free(self, key: ReplicaKey) -> bool:
         """True if no node holds the replica, and nothing is under way for it."""
@@ -499,7 +525,7 @@ class Coordinator:
 
     def _holders(self, found: Anchored) -> dict[int, PeerId]:
         """Returns the node of each replica that has one or is about to, for a workload that keeps its replicas apart."""
-        if not found.envelope.apart:
+        if not found.envelope.apart and not found.envelope.steering.every_node:
             return {}
         waiting = [*self._shard(shard_of(found.object_id)).waiting, *self._signatures.waiting]
         running = (lease for lease in self.leases.all().values() if lease.status.phase not in ("Succeeded", "Failed"))

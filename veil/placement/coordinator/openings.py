@@ -1,7 +1,7 @@
 """Makes a coordinator's openings: which nodes a round asks, and under which name."""
 
 from collections import OrderedDict
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from msgspec.structs import replace
@@ -13,7 +13,7 @@ from veil.placement.rules import draws
 from veil.placement.rules.company import keeps_company
 from veil.placement.rules.eligibility import Anchored, candidates_of
 from veil.placement.settings import ROUNDS_HELD_MAX
-from veil.types import PeerId, RoundId, Term
+from veil.types import PeerId, RoundId
 from veil.wire.nodes import CircuitInfo
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 
@@ -25,13 +25,12 @@ class RoundOpenings:
         self.local = local
         self._named: OrderedDict[RoundId, None] = OrderedDict()
 
-    def make(self, fields: dict[str, Any], found: Anchored, asked: Collection[PeerId], circuit: CircuitInfo, draw: int) -> Open:
-        """Returns an opening with ``fields`` and its candidates: as many of ``asked`` as the circuit takes."""
+    def make(self, fields: dict[str, Any], among: draws.Draws, circuit: CircuitInfo, draw: int) -> Open:
+        """Returns an opening with ``fields`` and its candidates: as many of the able nodes as the circuit takes."""
         if not draws.are_due(self.local.view):
             round = RoundId(self.local.random.bytes(16))
-            return Open(**fields, round=round, candidates=candidates_of(found.seed, round, asked, circuit))
-        candidates = draws.drawn(self.local.view, found, Term(fields["term"]), draw, asked, circuit)
-        opened = DrawnOpen(**fields, round=bytes(16), candidates=candidates, draw=draw)
+            return Open(**fields, round=round, candidates=candidates_of(among.found.seed, round, among.able, circuit))
+        opened = DrawnOpen(**fields, round=bytes(16), candidates=among.candidates(draw), draw=draw)
         while (name := round_name(opened, self.local.peer)) in self._named:
             opened = replace(opened, expires_s=opened.expires_s + 1)  # the same one in the same second is another round
         self._named[name] = None

@@ -20,6 +20,7 @@ from veil.placement.coordinator.offers import Handout
 from veil.placement.coordinator.outcome import Accepted, RoundFailure
 from veil.placement.coordinator.quorum import MemberAnswer, Quorum
 from veil.placement.coordinator.readings import Reading, RoundQuestion, WholeReading
+from veil.placement.coordinator.waiting.search import Slice
 from veil.placement.effects import Effects, Keep, Send
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
@@ -84,6 +85,8 @@ class Round:
         self.base = base
         self.held = held
         """True if its replicas run on nodes that want to be rid of them: then the round goes on although a node holds them."""
+        self.slice = Slice()
+        """Where its candidates stand in the search for room."""
         self.noted = Noted(
             round=RoundId(opened.round),
             object_id=ObjectId(opened.object_id),
@@ -155,8 +158,10 @@ class Round:
 
     @property
     def undecided(self) -> bool:
-        """True while the committee still has work with the round."""
-        return self.phase in (Phase.COMMITTING, Phase.RELEASING)
+        """True while the committee still has work with the round. It has none while the round only waits out a silent member."""
+        missing = [self._peer(member) for member in self._quorum.missing]
+        is_waiting_out = self._quorum.enough and bool(missing) and all(map(self.local.silent.was_last, missing))
+        return self.phase is Phase.COMMITTING or (self.phase is Phase.RELEASING and not is_waiting_out)
 
     def accepted(self) -> list[Accepted]:
         """Returns what was accepted since this was last asked."""
@@ -205,6 +210,7 @@ class Round:
             return []
         if not self._read.takes(answer) or not self._quorum.give(answer):
             return []
+        self.local.silent.answered(signer)
         effects = self._ask_the_busy()
         if self._quorum.enough:
             check_s = self.local.settings.check_s * (2 if self._quorum.late else 1)

@@ -1,14 +1,16 @@
 """Draws what no node may choose: whom a round asks where there are more nodes than places, and who is first in a tie.
 
-*Whom it asks* is drawn by a hash of the term's seed, the workload's last template and the number of the draw. A coordinator goes
-on to the next draw after a decision that left replicas; members know from their journals how many there were.
+*Whom it asks* is drawn by a hash of the term's seed and the workload's last template. That puts the nodes in one order, and each
+draw is the next slice of it, so a search comes to an end. A coordinator goes on to the next draw after a decision that left
+replicas; members know from their journals how many there were. Below the least version 0.8.0 each draw has an order of its own.
 
 *Who is first* follows from the telemetry itself. Candidates commit to it before anybody sees it, so nobody knows the order while
 it can still be changed. Members put it before the result that they sign: a node that is shown a decision reads it there.
 """
 
 import hashlib
-from collections.abc import Collection, Mapping
+import math
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from veil.errors import CiphertextInvalid
@@ -17,9 +19,10 @@ from veil.placement.rules.company import relatives_of, strangers_of
 from veil.placement.rules.eligibility import Anchored
 from veil.store.terms import TERM_S
 from veil.types import Digest, PeerId, Term
-from veil.wire.nodes import CircuitInfo, KeyEpoch, Profile
+from veil.wire.nodes import KeyEpoch, Profile
 from veil.wire.placement.rounds import DrawnOpen, Open
-from veil.wire.policy import STRICT_SINCE
+from veil.wire.policy import FIRST_HAND_SINCE, STRICT_SINCE
+from veil.wire.steering import is_at
 
 DRAWS_AHEAD_MAX = 3
 """How many draws a coordinator may be ahead of the decisions that a member has seen: other members may have seen more."""
@@ -48,20 +51,82 @@ def places_max(epoch: KeyEpoch, profile: Profile) -> int:
     return max((one.candidates for one in epoch.circuits if (one.profile, one.shape) == (profile, "choose")), default=0)
 
 
-def drawn(
-    view: ClusterView, found: Anchored, term: Term, number: int, able: Collection[PeerId], circuit: CircuitInfo
-) -> tuple[PeerId, ...]:
-    """Returns the candidates of draw ``number``: all of ``able``, or as many as the circuit takes.
+def are_sliced(view: ClusterView) -> bool:
+    """True if successive draws ask every node, by the cluster's policy."""
+    return view.policy().least_version >= FIRST_HAND_SINCE
 
-    Nodes of other organisations come first until there are as many as the policy wants to be asked together.
-    """
-    seeds = b"".join(hashlib.sha256(seed).digest() for seed in (view.term_seed(term), found.seed))
-    prefix = b"veil/draw.1" + seeds + found.object_id + number.to_bytes(8, "big")
-    order = sorted(able, key=lambda peer: hashlib.sha256(prefix + peer).digest())
-    strangers, relatives = strangers_of(view, found.object_id), relatives_of(view, found.object_id)
-    company = sorted((peer for peer in order if peer in strangers), key=relatives.__contains__)[: view.policy().min_candidates]
-    asked = {*[*company, *(peer for peer in order if peer not in company)][: circuit.candidates]}
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Draws:
+    """Holds the draws for some replicas of a workload among the nodes ``able``, for a circuit of so many ``places``."""
+
+    view: ClusterView
+    found: Anchored
+    term: Term
+    able: Collection[PeerId]
+    places: int
+    replicas: Sequence[int] = ()
+
+    def candidates(self, number: int) -> tuple[PeerId, ...]:
+        """Returns the candidates of draw ``number``: all that are able, or as many as the circuit takes.
+
+        As many are of other organisations as the policy wants to be asked together.
+        """
+        if not are_sliced(self.view):
+            order = self._order(number)
+            company = self._strangers(order)[: self.view.policy().min_candidates]
+            return _first(order, [*company, *order], self.places)
+        slices = self.slices()
+        return slices[number % len(slices)]
+
+    def slices(self) -> list[tuple[PeerId, ...]]:
+        """Returns the fewest draws that ask every node. Those with the replicas' data are in each."""
+        order = self._order(0)
+        if len(order) <= self.places:
+            return [tuple(order)]
+        relatives = relatives_of(self.view, self.found.object_id)
+        strangers = self._strangers(order)
+        company = [peer for peer in strangers if peer not in relatives] or strangers
+        spare = self.places - min(self.view.policy().min_candidates, self.places, len(company))
+        known = self.with_data()[:spare]
+        spare, width, taken = spare - len(known), self.places - len(known), {*company, *known}
+        others = [peer for peer in order if peer not in taken] if spare else []
+        count = max(1, math.ceil((len(company) + len(others)) / max(1, width)), math.ceil(len(others) / max(1, spare)))
+        ranks, slices, begin = {peer: rank for rank, peer in enumerate(order)}, [], 0
+        for number in range(count):
+            own = others[number::count]
+            size = min(len(company), width - len(own))
+            due = [*known, *own, *(company[(begin + step) % len(company)] for step in range(size)), *others[: self.places]]
+            slices.append(tuple(sorted(list(dict.fromkeys(due))[: self.places], key=ranks.__getitem__)))
+            begin += size
+        return slices
+
+    def with_data(self) -> list[PeerId]:
+        """Returns the nodes that have the replicas' data. An owner writes that itself, so it can name no stranger here."""
+        places = [place for replica in self.replicas if (place := self.found.envelope.steering.place(replica))]
+        allowed = sorted(set(self.able) - strangers_of(self.view, self.found.object_id)) if places else []
+        return list(dict.fromkeys(peer for place in places for peer in allowed if is_at(place, peer)))
+
+    def _order(self, number: int) -> list[PeerId]:
+        seeds = b"".join(hashlib.sha256(seed).digest() for seed in (self.view.term_seed(self.term), self.found.seed))
+        prefix = b"veil/draw.1" + seeds + self.found.object_id + number.to_bytes(8, "big")
+        return sorted(self.able, key=lambda peer: hashlib.sha256(prefix + peer).digest())
+
+    def _strangers(self, order: Sequence[PeerId]) -> list[PeerId]:
+        """Returns the strangers in ``order``, those of other organisations first."""
+        strangers, relatives = strangers_of(self.view, self.found.object_id), relatives_of(self.view, self.found.object_id)
+        return sorted((peer for peer in order if peer in strangers), key=relatives.__contains__)
+
+
+def _first(order: Sequence[PeerId], preferred: Sequence[PeerId], count: int) -> tuple[PeerId, ...]:
+    """Returns the first ``count`` different nodes of ``preferred``, as they stand in ``order``."""
+    asked = set(list(dict.fromkeys(preferred))[:count])
     return tuple(peer for peer in order if peer in asked)
+
+
+def is_any_draw_allowed(view: ClusterView, found: Anchored) -> bool:
+    """True if the workload is for every node: all are asked anyway, so its coordinator goes straight to those that lack it."""
+    return found.envelope.steering.every_node and are_sliced(view)
 
 
 @dataclass(frozen=True, slots=True)

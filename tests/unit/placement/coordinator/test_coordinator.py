@@ -198,6 +198,8 @@ def test_a_workload_that_waits_for_others_says_so(table):
     later = WantedReplica(object_id("team", "later"), 1, 0, "team", "later")
     core.coordinator.set_wanted([*wanted(table), later])
     core.look_again()
+    table.clock.time_s += core.local.settings.commit_s / 2
+    core.look_again()
     status, _ = reports.shown[later.key]
     assert (status.reason, "turn" in status.message) == (reasons.PLACING, True)
 

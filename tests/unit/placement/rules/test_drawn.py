@@ -13,8 +13,8 @@ from veil.errors import WireInvalid
 from veil.placement import reasons
 from veil.placement.messages import read_opening
 from veil.placement.ports import Asker
-from veil.placement.rules.draws import DRAWS_AHEAD_MAX, LOT_BYTES, are_due, drawn, places_of, read_result
-from veil.placement.rules.eligibility import anchored, circuit_of
+from veil.placement.rules.draws import DRAWS_AHEAD_MAX, LOT_BYTES, Draws, are_due, places_of, read_result
+from veil.placement.rules.eligibility import anchored
 from veil.types import PeerId
 from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Accept, Decline, Open, Over, Passed, Release, Telemetry, Withheld
@@ -118,15 +118,13 @@ def test_every_draw_asks_strangers_together(table, handed_on):
     if handed_on:
         table.view.node_rows[:40] = [replace(row, origin="0xowner") for row in table.view.node_rows[:40]]
         table.view.of = Asker(frozenset({"0xowner"}), organisations=frozenset({"0xowner"}))
-    found, circuit = anchored(table.view, table.workload.id), circuit_of(table.key_epoch, "default-choose-4")
-    circuit = msgspec.structs.replace(circuit, candidates=16)
-    asked = [drawn(table.view, found, table.term, number, peers, circuit) for number in range(100)]
+    among = Draws(view=table.view, found=anchored(table.view, table.workload.id), term=table.term, able=peers, places=16)
+    asked = [among.candidates(number) for number in range(100)]
     assert {len(one) for one in asked} == {16}
     assert min(len(set(one) - set(peers[:40])) for one in asked) == 8
     assert len(set(asked)) == 100
     assert set().union(*asked) == set(peers), "each has its turn"
-    small = msgspec.structs.replace(circuit, candidates=4)
-    assert set(drawn(table.view, found, table.term, 0, peers, small)).isdisjoint(peers[:40])
+    assert set(replace(among, places=4).candidates(0)).isdisjoint(peers[:40])
 
 
 def test_the_next_draw_comes_after_a_decision(table):

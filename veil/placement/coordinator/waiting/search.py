@@ -1,0 +1,68 @@
+"""Follows a search for room through a cluster that has more nodes than one decision asks. Pure.
+
+A replica is told that nothing fits only when each node that could take it was asked, with its figures rounded up. Later attempts
+ask a few slices each, because a waiting replica may cost few decisions (:mod:`veil.placement.coordinator.waiting.credit`).
+"""
+
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+
+from veil.placement.rules.draws import Draws, are_sliced, is_any_draw_allowed
+from veil.types import PeerId
+
+SLICES_PER_RETRY = 4
+"""How many slices a later attempt asks: all nodes of a cluster of 64."""
+
+
+@dataclass(frozen=True, slots=True)
+class RoomSearch:
+    """Says how far the search for some replicas is."""
+
+    draw: int = 0
+    """The number of the next draw."""
+    full: frozenset[PeerId] = frozenset()
+    """The nodes that have no room."""
+    slices: int = 0
+    """How many slices the present attempt has found full."""
+    is_complete: bool = False
+    """True once it has found every node full."""
+    is_retry: bool = False
+    """True if an earlier attempt has."""
+
+    def after_full(self, asked: Collection[PeerId], sought: Collection[PeerId]) -> "RoomSearch":
+        """Returns the search after a decision that found no room on the nodes ``asked``."""
+        full = self.full.union(asked)
+        return replace(self, full=full, slices=self.slices + 1, is_complete=full.issuperset(sought))
+
+    def again(self) -> "RoomSearch":
+        """Returns the search for the attempt after a pause."""
+        return RoomSearch(draw=self.draw, is_retry=self.is_retry or self.is_complete)
+
+    @property
+    def goes_on(self) -> bool:
+        """True if the attempt has another slice to ask."""
+        return not self.is_complete and not (self.is_retry and self.slices >= SLICES_PER_RETRY)
+
+
+@dataclass(frozen=True, slots=True)
+class Slice:
+    """Holds the draw that a round asks, and the nodes that could take its replicas; none where draws are no slices."""
+
+    draw: int = 0
+    sought: frozenset[PeerId] = frozenset()
+
+
+def next_slice(draws: Draws, search: RoomSearch, holders: Collection[PeerId]) -> Slice:
+    """Returns what the search asks next. ``holders`` have a replica of a workload for every node already."""
+    if not are_sliced(draws.view):
+        return Slice(search.draw)
+    slices = draws.slices()
+    sought = frozenset(peer for one in slices for peer in one)
+    if all(map(draws.found.envelope.steering.place, draws.replicas)):
+        return Slice(search.draw, sought.intersection(draws.with_data()))
+    if not is_any_draw_allowed(draws.view, draws.found):
+        return Slice(search.draw, sought)
+    lacking = sought.difference(holders)
+    unasked = lacking - search.full
+    following = range(search.draw, search.draw + len(slices))
+    return Slice(next((draw for draw in following if not unasked.isdisjoint(slices[draw % len(slices)])), search.draw), lacking)
