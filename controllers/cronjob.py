@@ -19,7 +19,7 @@ from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.values.cron import CronSchedule
 from veil.manifest.withheld import withheld_from
-from veil.rollout.runs import LABEL_CRONJOB, Run, run_name, run_of, step
+from veil.rollout.runs import LABEL_CRONJOB, Run, next_run_name, run_name, run_of, step
 from veil.types import rfc3339
 from veil.work_queue import RetryPauses, WorkQueue
 
@@ -97,9 +97,9 @@ class CronJobController:
             await self._remove(key, run)
         if found.begin_s is None:
             return
-        name = run_name(key.name, found.begin_s)
+        name, following = run_name(key.name, found.begin_s), next_run_name(key.name, cronjob["spec"], found.begin_s)
         with contextlib.suppress(AlreadyExists):
-            await self._everybody.create(WORKLOADS, workload_for(cronjob, name), key.namespace)
+            await self._everybody.create(WORKLOADS, workload_for(cronjob, name, following), key.namespace)
         log.info("CronJob %s: started %s", key, name)
         change = {"status": {"lastScheduleTime": rfc3339(found.begin_s)}}
         await self._mine.patch(CRONJOBS, key.name, change, key.namespace, subresource="status")

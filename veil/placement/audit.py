@@ -25,9 +25,10 @@ from veil.fhe.ports import Opened
 from veil.placement.committee.exclusions import read_exclusions
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_signed
-from veil.placement.log.leaves import proves
+from veil.placement.log.leaves import leaf_is_appended, proves
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
+from veil.placement.rules import takeovers
 from veil.placement.rules.decision import candidates_in_order, shown_max
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.eligibility import anchored, anchored_demand
@@ -78,6 +79,9 @@ class Evidence:
     """The signatures that bound the replica before its append, where the cluster has a state channel."""
     coordinator: Transcript | None = None
     coordinator_from: PeerId | None = None
+    takeover: Signed | None = None
+    """What the coordinator signed in place of a round, if the replica took over a place."""
+    takeover_from: PeerId | None = None
     member: Transcript | None = None
     """The transcript that this node kept as a member of the committee."""
     in_committee: bool = False
@@ -153,7 +157,8 @@ _Check = Callable[[_Case], Result | None]
 def audit(local: Local, evidence: Evidence) -> Report:
     """Runs all checks in order. Raises nothing for evidence of whatever kind."""
     case = _Case(local, evidence)
-    return Report(tuple(result for check in _CHECKS if (result := check(case)) is not None))
+    checks = (*_LEAF_CHECKS, *(_ROUND_CHECKS if evidence.takeover is None else (_takeover,)))
+    return Report(tuple(result for check in checks if (result := check(case)) is not None))
 
 
 # the leaf and the log
@@ -206,6 +211,36 @@ def _leaf(case: _Case) -> Result | None:
         "the leaf that was returned is not the one on chain, or its proof does not lead to the root",
         giver,
     )
+
+
+# a takeover
+
+
+def _takeover(case: _Case) -> Result | None:
+    """Checks that the replica took a place that its node had, and that was left to it. That placement has an audit of its own."""
+    signed, leaf, local = case.evidence.takeover, case.leaf, case.local
+    if signed is None or leaf is None:
+        return None
+    giver = (case.evidence.takeover_from,) if case.evidence.takeover_from else ()
+    if takeovers.transcript_of(signed) != leaf.transcript:
+        return Result("takeover", CheckState.LIE, "the leaf names another takeover than the one that was returned", giver)
+    try:
+        takeover, opened = takeovers.read_takeover(signed, local.cluster)
+    except (SignatureInvalid, WireInvalid) as error:
+        return Result("takeover", CheckState.LIE, f"the takeover is invalid: {error.message}", case.appended_by)
+    case.coordinator = coordinator = PeerId(signed.signer)
+    named = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch, (leaf.peer,))
+    expected = (opened.round, opened.object_id, opened.generation, opened.epoch, opened.candidates)
+    if named != expected or leaf.replica not in opened.replicas:
+        return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.appended_by)
+    if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
+        return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
+    place = takeover.places[opened.replicas.index(leaf.replica)]
+    is_gone = anchored(local.view, ObjectId(place.leaf.object_id)) is None and place.leaf.object_id[:16] == leaf.object_id[:16]
+    if not leaf_is_appended(local, place) or not (is_gone or takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id))):
+        return Result("takeover", CheckState.LIE, "the place is not in the log, or was not left to it", (coordinator,))
+    message = f"it took over its node's place of append {place.shard}-{place.sequence}, without a decision"
+    return Result("takeover", CheckState.OK, message)
 
 
 # the round
@@ -490,11 +525,9 @@ def _missing(case: _Case, check: str, gap: str, message: str) -> Result:
     return Result(check, CheckState.MISSING, f"{message}: {why}" if why else message)
 
 
-_CHECKS: Sequence[_Check] = (
-    _log,
-    _batch,
-    _contract,
-    _leaf,
+_LEAF_CHECKS: Sequence[_Check] = (_log, _batch, _contract, _leaf)
+
+_ROUND_CHECKS: Sequence[_Check] = (
     _opening,
     _inputs,
     _left_out,

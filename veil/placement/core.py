@@ -37,7 +37,7 @@ from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
-from veil.wire.placement import admission, groups, holders, marks, rounds, silence, waiting
+from veil.wire.placement import admission, groups, holders, marks, rounds, silence, takeovers, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
 from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
@@ -75,7 +75,8 @@ class Core:
         self.renewals = RenewalSchedule(local)
         self.holdings = Holdings(local, journal.bindings, capacity, self.renewals, changed)
         self.own_pads = OwnPads(local)
-        self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads)
+        self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
+        self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads, self.room.replica_ended)
         self.offers = WaitingOffers(local, self.candidate.on_offer)
         self.holders = KnownHolders(local)
         self.keys = KeyKeeper(local, self.holders)
@@ -85,7 +86,6 @@ class Core:
         )
         self.relays = Relays(local, self.member)
         self.admissions = Admissions(local)
-        self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
         self.trials = TrialAnswers(local, reports)
         self.leases = LeaseTable(local)
         self.countersigner = Countersigner(local, journal.signed, self.leases)
@@ -153,7 +153,7 @@ class Core:
                 return self.coordinator.on_withheld(sender, message, signed)
             case rounds.Offer():
                 return self.offers.on_offer(sender, message)
-            case rounds.KeyRequest() | marks.MarkKeyRequest():
+            case rounds.KeyRequest() | marks.MarkKeyRequest() | takeovers.TakeoverKeyRequest():
                 return self.keys.on_key_request(sender, message)
             case rounds.ContentKeyShare():
                 return self.candidate.on_key_share(sender, message) + self.holdings.on_key_share(sender, message)
@@ -167,10 +167,17 @@ class Core:
                 return self.coordinator.on_countersignature(sender, message, signed)
             case rounds.Bound() | rounds.Countersigned():
                 return self.holdings.on_bound(sender, message)
-        return self._dispatch_of_group(sender, message, signed)
+        return self._dispatch_of_places(sender, message, signed)
 
-    def _dispatch_of_group(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
+    def _dispatch_of_places(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
+        """Handles what is said of places that are held for a group, or kept for a successor."""
         match message:
+            case takeovers.Takeover():
+                return self.candidate.on_takeover(sender, signed)
+            case takeovers.OfferedPlaces():
+                return self.coordinator.on_offered_places(sender, message)
+            case takeovers.PoolWanted():
+                return self.coordinator.on_pool_wanted(sender, message)
             case groups.KeepPlaces():
                 return self.candidate.holds.on_keep(sender, message)
             case groups.GiveBack():
@@ -356,7 +363,15 @@ class Core:
     def on_renew_reply(self, key: ReplicaKey, peer: PeerId, reply: RenewReply) -> Effects:
         return self._shown(self.holdings.on_renew_reply(key, peer, reply))
 
+    def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        """Takes what the agent says of a replica."""
+        self.renewals.status_changed(key, status)
+        self.candidate.vacancies.status_changed(key, status)
+        if status.phase in ("Succeeded", "Failed"):
+            self.holdings.has_ended(key)
+
     def release(self, key: ReplicaKey) -> Effects:
+        self.candidate.vacancies.stopped(key)
         return self._shown(self.holdings.stopped(key))
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> Effects:

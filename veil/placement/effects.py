@@ -179,6 +179,14 @@ class KeepLeaf:
     bound: AnyBound
 
 
+@dataclass(frozen=True, slots=True)
+class KeepTakeover:
+    """Keeps a takeover for a later audit, in place of a round's transcript."""
+
+    round: RoundId
+    takeover: Signed
+
+
 Effect = (
     Send
     | AskRenewal
@@ -197,5 +205,6 @@ Effect = (
     | ReplicaGone
     | Keep
     | KeepLeaf
+    | KeepTakeover
 )
 Effects = list[Effect]

@@ -79,6 +79,11 @@ class Local:
         ranks = self.ranking.coordinators(shard, term)
         return peer in ranks and all(map(self.is_gone, ranks[: ranks.index(peer)]))
 
+    def acting_for(self, shard: Shard) -> list[PeerId]:
+        """Returns the node that acts for the shard as seen from here, if any does."""
+        term = self.ranking.term()
+        return [peer for peer in self.ranking.coordinators(shard, term) if not self.is_gone(peer)][:1]
+
     def cannot_check(self, round: bytes) -> Callable[[PeerId, int], bool]:
         """Returns what says whether a member of an epoch cannot check ``round``: it is gone or silent, or says so itself."""
 

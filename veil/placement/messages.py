@@ -36,6 +36,7 @@ from veil.wire.placement.rounds import (
     round_name,
 )
 from veil.wire.placement.silence import Answered, Silences, Silent, UnansweredRequest
+from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover, TakeoverKeyRequest
 from veil.wire.placement.waiting import StillWaiting, TryAgain
 from veil.wire.signed import Signed, open_signed
 
@@ -63,10 +64,12 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         MarkKeyRequest,
         MissingContents,
         Offer,
+        OfferedPlaces,
         Open,
         Over,
         Passed,
         PlacesHeld,
+        PoolWanted,
         Release,
         ReleaseRequest,
         RoundAdmission,
@@ -75,6 +78,8 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Silences,
         Silent,
         StillWaiting,
+        Takeover,
+        TakeoverKeyRequest,
         Telemetry,
         TrialAnswer,
         TryAgain,

@@ -43,6 +43,7 @@ from veil.placement.effects import (
     FetchContent,
     Keep,
     KeepLeaf,
+    KeepTakeover,
     MakePads,
     ProbePeer,
     Send,
@@ -67,7 +68,8 @@ from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, Repli
 from veil.wire.codec import decode, encode
 from veil.wire.placement.holders import Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import InstanceStatus, MessageBundle, RenewReply
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle, RenewReply
+from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -248,9 +250,7 @@ class PlacementService:
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Takes what the agent says of a replica; it goes out with the next renewal."""
-        self._core.renewals.status_changed(key, status)
-        if status.phase in ("Succeeded", "Failed"):
-            self._core.holdings.has_ended(key)
+        self._core.status_changed(key, status)
         self._stir()
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
@@ -291,6 +291,16 @@ class PlacementService:
     def rounds_of(self, object_id: ObjectId) -> list[Noted]:
         """Returns the workload's rounds that this node coordinated of late, also those that placed nothing; the oldest first."""
         return self._core.coordinator.notes.of(object_id)
+
+    def placed(self, key: ReplicaKey) -> AnyBound | None:
+        """Returns the placement of a replica whose holder this node hears."""
+        lease = self._core.leases.get(key)
+        return lease.bound if lease is not None and lease.renewed else None
+
+    def tell_coordinator(self, message: OfferedPlaces | PoolWanted) -> None:
+        """Sends a home node's word to the coordinator of the workload that it is about."""
+        coordinators = self._local.acting_for(shard_of(ObjectId(message.object_id)))
+        self._perform([self._local.send(peer, message) for peer in coordinators])
 
     def subscribe_bindings(self, callback: Callable[[], None]) -> None:
         """Has ``callback`` called after every change of :meth:`bindings`."""
@@ -427,7 +437,7 @@ class PlacementService:
                     self._spawn(self._append(effect))
                 case TakeTurn():
                     self._spawn(self._take_turn(effect.shard))
-                case Keep() | KeepLeaf():
+                case Keep() | KeepLeaf() | KeepTakeover():
                     self._keep(effect)
                 case _:
                     pass
@@ -561,11 +571,13 @@ class PlacementService:
             log.warning("no turn in shard %d, where other coordinators keep appending first: %s", shard, error.message)
         self._perform(self._core.on_turn(shard, at_s))
 
-    def _keep(self, effect: Keep | KeepLeaf) -> None:
+    def _keep(self, effect: Keep | KeepLeaf | KeepTakeover) -> None:
         """A transcript that cannot be kept costs an audit and holds no round up."""
         try:
             if isinstance(effect, Keep):
                 self._transcripts.keep(effect.round, effect.role, effect.transcript)
+            elif isinstance(effect, KeepTakeover):
+                self._transcripts.keep_takeover(effect.round, effect.takeover)
             else:
                 self._transcripts.keep_leaf(hash_of(effect.bound.leaf), effect.bound)
         except VeilError as error:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.manifest.values.cron import CronSchedule
 from veil.types import Obj, rfc3339
+from veil.wire.placement.takeovers import PLACE_KEPT_MAX_S
 
 MINUTE_S = 60
 
@@ -38,6 +39,12 @@ class Step(NamedTuple):
 def run_name(cronjob: str, due_s: int) -> str:
     """Returns one name for one time, as Kubernetes does: two nodes that think it their turn begin one run."""
     return f"{cronjob}-{due_s // MINUTE_S}"
+
+
+def next_run_name(cronjob: str, spec: Obj, due_s: int) -> str:
+    """Returns the name of the run after the one at ``due_s``; empty if that is too far away for nodes to keep its places."""
+    next_s = CronSchedule(spec["schedule"], spec.get("timeZone", "")).after(due_s)
+    return run_name(cronjob, int(next_s)) if next_s is not None and next_s <= due_s + PLACE_KEPT_MAX_S else ""
 
 
 def run_of(workload: Obj) -> Run:

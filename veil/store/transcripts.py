@@ -20,6 +20,7 @@ from veil.wire.codec import Message, decode, encode, sha256
 from veil.wire.placement.marks import MarkTranscript
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Transcript
 from veil.wire.policy import ClusterPolicy
+from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
@@ -69,7 +70,7 @@ class Transcripts:
             for path in self._directory.iterdir():
                 if path.suffix == ".new":
                     path.unlink(missing_ok=True)
-                elif path.suffix in (".coordinator", ".member", ".leaf", ".signed"):
+                elif path.suffix in (".coordinator", ".member", ".takeover", ".leaf", ".signed"):
                     stat = path.stat()
                     found.append((stat.st_mtime, path.name, _on_disk(stat.st_size)))
         except OSError as error:
@@ -91,6 +92,14 @@ class Transcripts:
     def find(self, round: RoundId, role: Role) -> Transcript | None:
         """None when it was never kept, or not for so long. Raises DigestMismatch for a damaged file, naming it."""
         return self._read(_name(round, role), _transcript_in)
+
+    def keep_takeover(self, round: RoundId, takeover: Signed) -> None:
+        """Raises StorageUnavailable."""
+        self._write(f"{round.hex()}.takeover", encode(takeover))
+
+    def find_takeover(self, round: RoundId) -> Signed | None:
+        """Raises DigestMismatch for a damaged file, naming it."""
+        return self._read(f"{round.hex()}.takeover", partial(decode, kind=Signed))
 
     # leaves
 

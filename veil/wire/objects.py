@@ -127,6 +127,8 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     """True if no replica starts before all have a place."""
     trial: bool = field(default=False, name="!trial")
     """True if the workload only asks for how many replicas there is a place: none is ever bound."""
+    pool: bool = field(default=False, name="!pool")
+    """True if the workload runs nothing: its replicas are places, which other workloads of the namespace take over."""
     apart: Annotated[tuple[Apart, ...], Meta(max_length=APART_RULES_MAX)] = field(default=(), name="!apart")
     node_affinity: NodeAffinity = field(default=(), name="!affinity")
     datasets: Annotated[tuple[Tag, ...], Meta(max_length=DATASETS_PER_TEMPLATE_MAX)] = field(default=(), name="!datasets")

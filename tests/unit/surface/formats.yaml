@@ -204,6 +204,10 @@ messages:
     veil/still-waiting.1: "0.8.0"
     veil/round-queue.1: "0.8.0"
     veil/round-admission.1: "0.8.0"
+    veil/takeover.1: "0.8.0"
+    veil/takeover-key-request.1: "0.8.0"
+    veil/offered-places.1: "0.8.0"
+    veil/pool-wanted.1: "0.8.0"
   requests between nodes:
     veil/epoch-consent.1: "0.8.0"
     veil/consents-question.1: "0.8.0"
@@ -243,6 +247,7 @@ messages:
     veil/restart-one.1: "889d845"
     veil/audit-answer.3: "19558f8"
     veil/audit-answer.4: "0.5.0"
+    veil/audit-answer.5: "0.8.0"
     veil/channel-attested.1: "e95d518"
     veil/channel-update.1: "e95d518"
     veil/channel-row.1: "e95d518"

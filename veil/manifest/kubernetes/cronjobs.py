@@ -10,6 +10,8 @@ from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import is_sidecar
 from veil.types import Obj
+from veil.wire.placement.takeovers import LABEL_NEXT_RUN
+from veil.wire.scalars import LABELS_MAX
 
 KIND = "CronJob"
 
@@ -89,11 +91,12 @@ def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
         yield ("spec", "workload", "spec", "trial"), "would only ask, and no run would ever end: remove it, and use `veil fits`"
 
 
-def workload_for(cronjob: Obj, name: str) -> Obj:
-    """Returns the Workload ``name`` that is one run of ``cronjob``."""
+def workload_for(cronjob: Obj, name: str, next_run: str = "") -> Obj:
+    """Returns the Workload ``name`` that is one run of ``cronjob``, and leaves its places to the run ``next_run``."""
     workload, namespace = cronjob["spec"]["workload"], cronjob["metadata"].get("namespace", "default")
     metadata = workload.get("metadata", {})
     labels = {**metadata.get("labels", {}), LABEL_CRONJOB: cronjob["metadata"]["name"]}
+    labels |= {LABEL_NEXT_RUN: next_run} if next_run and len(labels) < LABELS_MAX else {}
     return {
         "apiVersion": API_VERSION,
         "kind": "Workload",

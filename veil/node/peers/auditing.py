@@ -1,7 +1,8 @@
 """Gathers what there is of a placement, here and elsewhere, has it evaluated again, lets :mod:`veil.placement.audit` judge.
 
 Who is told what: a member of the round's committee gets leaf and coordinator's transcript, which has the marks of only those
-nodes whose keys the committee was asked for. A home node of the workload gets the leaf, which each renewal brings it anyway.
+nodes whose keys the committee was asked for. A home node of the workload gets the leaf, which each renewal brings it anyway,
+and a takeover, which names only leaves of its namespace.
 Nobody else gets anything.
 Telemetry is never given away: who has it evaluates again itself.
 """
@@ -30,7 +31,7 @@ from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of
 from veil.wire.objects import KINDS
-from veil.wire.peers.audits import AuditAnswer, AuditQuestion, MarkAuditAnswer, SignedAuditAnswer, answer_with, read_answer
+from veil.wire.peers.audits import AuditAnswer, AuditQuestion, MarkAuditAnswer, SignedAuditAnswer, TakeoverAuditAnswer, answer_with, read_answer
 from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 
 log = logging.getLogger(__name__)
@@ -159,7 +160,7 @@ class Auditing:
         alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE]
         others = [peer for peer in alive if peer != self._local.peer]
         for group in ([peer for peer in others if peer in appenders], [peer for peer in others if peer not in appenders]):
-            if any(answer.bound for _, answer in answers) and any(answer.transcript for _, answer in answers):
+            if any(answer.bound for _, answer in answers) and any(_explains(answer) for _, answer in answers):
                 break
             answers += await self._ask(group, leaf)
         known: dict[str, Any] = {}
@@ -168,6 +169,8 @@ class Auditing:
                 known |= {"bound": answer.bound, "bound_from": peer}
             if answer.transcript is not None and "coordinator" not in known:
                 known |= {"coordinator": answer.transcript, "coordinator_from": peer}
+            if isinstance(answer, TakeoverAuditAnswer) and "takeover" not in known:
+                known |= {"takeover": answer.takeover, "takeover_from": peer}
             if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) and answer.signed is not None:
                 known |= {"signed": answer.signed}
         return known
@@ -218,6 +221,8 @@ class Auditing:
         """A damaged file is as none, and a gap."""
         try:
             bound, signed = self._own_bound(leaf), self._transcripts.find_signed(leaf)
+            if bound is not None and (takeover := self._transcripts.find_takeover(RoundId(bound.leaf.round))) is not None:
+                return TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
         except VeilError as error:
             log.error("%s", error.message)
             gaps["bound"] = error.message
@@ -247,7 +252,7 @@ class Auditing:
         if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if decided else []):
             return encode(answer)
         self._access.check(AUDIT, peer, namespace)
-        return encode(AuditAnswer(bound=bound, transcript=None))
+        return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=bound, transcript=None))
 
     # what is shown
 
@@ -288,6 +293,10 @@ class Auditing:
 
 
 _ROLES: tuple[Role, ...] = ("coordinator", "member")
+
+
+def _explains(answer: AuditAnswer) -> bool:
+    return answer.transcript is not None or isinstance(answer, TakeoverAuditAnswer)
 
 
 def parse_name(name: str) -> tuple[int, int, int | None]:

@@ -5,7 +5,9 @@ checked the round, and names the transcript of exactly this opening and these in
 decision of one workload's round to get at another's resources. Where marks are sealed, it is shown the parts of that one
 node's mark. Any number of nodes may be marked, so it counts those that it serves in a round.
 
-A decision is not enough: the replica must also lack a holder (:mod:`veil.placement.committee.holders`).
+A takeover needs no decision (:mod:`veil.placement.rules.takeovers`). A member lets each place serve one replica.
+
+Neither is enough: the replica must also lack a holder (:mod:`veil.placement.committee.holders`).
 """
 
 import logging
@@ -18,20 +20,23 @@ from veil.placement.committee.holders import KnownHolders
 from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import hash_of
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import shown_max
-from veil.placement.rules.eligibility import anchored_in
+from veil.placement.rules.eligibility import anchored, anchored_in
 from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.takeovers import check_places, read_takeover
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.store.organisations import is_among, organisations_for
-from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
+from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.codec import decode
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import SealedPart
 from veil.wire.placement.marks import MarkKeyRequest
 from veil.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Leaf, Open
+from veil.wire.placement.takeovers import TakeoverKeyRequest
 from veil.wire.sealed import share_label
 
 log = logging.getLogger(__name__)
@@ -40,6 +45,9 @@ DECISIONS_REMEMBERED_MAX = 4096
 """How many decisions a member remembers to have given keys for (64 bytes each): more than are made while an append becomes
 final.
 """
+
+
+AnyKeyRequest = KeyRequest | MarkKeyRequest | TakeoverKeyRequest
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +67,7 @@ class _Early:
     """A request for a template's key whose leaf does not count here yet: the coordinator sees its append first."""
 
     sender: PeerId
-    request: KeyRequest | MarkKeyRequest
+    request: AnyKeyRequest
     bound: AnyBound
     until_s: float
 
@@ -76,19 +84,25 @@ class KeyKeeper:
         self._chosen: OrderedDict[RoundId, set[PeerId]] = OrderedDict()
         self._counted: OrderedDict[tuple[Digest, PeerId], None] = OrderedDict()
         """Decisions that counted here, by transcript and winner."""
+        self._taken: OrderedDict[Digest, ReplicaKey] = OrderedDict()
+        """The replica that has taken over each place, by the hash of its leaf."""
 
-    def on_key_request(self, sender: PeerId, request: KeyRequest | MarkKeyRequest, *, may_wait: bool = True) -> Effects:
+    def on_key_request(self, sender: PeerId, request: AnyKeyRequest, *, may_wait: bool = True) -> Effects:
         """Gives a share to the winner. A request that is ahead of this node's view of the log waits for it, for ``offer_s``."""
         until = self.local.now() + self.local.settings.offer_s
-        winner, bound = PeerId(request.winner), request.bound
+        bound = request.bound
         try:
-            opened = self._check(sender, request)
+            if isinstance(request, TakeoverKeyRequest):
+                opened = self._check_takeover(sender, request)
+                winner = PeerId(opened.candidates[0])
+            else:
+                opened, winner = self._check(sender, request), PeerId(request.winner)
             if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
                 self._early[RoundId(opened.round), winner] = _Early(sender, request, bound, until)
                 while len(self._early) > ROUNDS_HELD_MAX:
                     self._early.popitem(last=False)
                 return []
-            wanted = Digest(self._part_of(opened, request))
+            wanted = Digest(self._part_of(opened, winner, request))
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
             log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
             return []
@@ -180,6 +194,34 @@ class KeyKeeper:
         self._check_choice(parts, opened, request)
         return opened
 
+    def _check_takeover(self, sender: PeerId, request: TakeoverKeyRequest) -> Open:
+        """Returns a takeover as an opening. Its places were checked when the resources were asked for, or are now."""
+        (takeover, opened), coordinator = read_takeover(request.takeover, self.local.cluster), PeerId(request.takeover.signer)
+        parts, found = self.local.parts_of(opened.epoch), anchored(self.local.view, ObjectId(opened.object_id))
+        if parts is None or self.local.peer not in parts.key_epoch.committee or found is None:
+            raise Untrusted("this node is not in the committee, or does not know the workload")
+        shard, term = Shard(opened.shard), Term(opened.term)
+        if sender not in (coordinator, *opened.candidates) or not self.local.ranking.may_coordinate(coordinator, shard, term):
+            raise Untrusted("the takeover is not from a coordinator of the shard")
+        if request.piece == "resources" and not self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s():
+            raise Untrusted("the takeover is over")
+        taking = {hash_of(place.leaf): opened.key_of(one) for place, one in zip(takeover.places, opened.replicas, strict=True)}
+        if any(self._taken.get(place, key) != key for place, key in taking.items()):
+            raise Untrusted("another replica has taken over the place")
+        if RoundId(opened.round) not in self._chosen:
+            if not self.local.may_act(coordinator, shard, term):
+                raise Untrusted("a coordinator of a higher rank answers")
+            check_places(self.local, takeover, found)
+        self._taken |= taking
+        self._chosen[RoundId(opened.round)] = {PeerId(opened.candidates[0])}
+        self._forget_oldest()
+        return opened
+
+    def _forget_oldest(self) -> None:
+        for remembered in (self._counted, self._chosen, self._taken):
+            while len(remembered) > DECISIONS_REMEMBERED_MAX:
+                remembered.popitem(last=False)
+
     def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
         """Members that come back after an unchecked decision do not undo it: its winner still gets the template's key."""
         winner, round = PeerId(request.winner), RoundId(opened.round)
@@ -191,17 +233,15 @@ class KeyKeeper:
             raise Untrusted("the round has shown the resources to as many nodes as it may")
         self._counted[decision] = None
         self._chosen.setdefault(round, set()).add(winner)
-        for remembered in (self._counted, self._chosen):
-            while len(remembered) > DECISIONS_REMEMBERED_MAX:
-                remembered.popitem(last=False)
+        self._forget_oldest()
 
-    def _part_of(self, opened: Open, request: KeyRequest | MarkKeyRequest) -> bytes:
+    def _part_of(self, opened: Open, winner: PeerId, request: AnyKeyRequest) -> bytes:
         """Returns the digest of the part whose key is asked for. Raises Untrusted with the reason."""
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
             raise Untrusted("the chain has a different generation")
-        winner = next((row for row in self.local.view.nodes() if row.peer == request.winner), None)
-        if not is_among(winner, organisations_for(self.local.view, found.envelope)):
+        row = next((row for row in self.local.view.nodes() if row.peer == winner), None)
+        if not is_among(row, organisations_for(self.local.view, found.envelope)):
             raise Untrusted("the winner belongs to none of the organisations that may run the workload")
         if request.piece == "resources":
             wanted = found.envelope.resources
@@ -214,7 +254,7 @@ class KeyKeeper:
             if bound is None or leaf is None or not is_bound(self.local, bound, final=True):
                 raise Untrusted("the leaf does not count: not appended, not deep enough, or not signed by two coordinators")
             named = (leaf.peer, leaf.object_id, leaf.generation, leaf.round)
-            expected = (request.winner, opened.object_id, opened.generation, opened.round)
+            expected = (winner, opened.object_id, opened.generation, opened.round)
             if named != expected or leaf.replica not in opened.replicas:
                 raise Untrusted("the leaf does not match the request")
         if not wanted:

@@ -76,6 +76,7 @@ class Backlog:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._entries: dict[ReplicaKey, BacklogEntry] = {}
+        self._of_template: dict[tuple[ObjectId, Generation], list[BacklogEntry]] = {}
         self._news_s = float("-inf")
         """When news of room last came."""
 
@@ -91,8 +92,11 @@ class Backlog:
         gone = set(self._entries) - set(named)
         for key in gone:
             del self._entries[key]
+        now, self._of_template = self.local.now(), {}
         for key, one in named.items():
-            self._entries.setdefault(key, BacklogEntry(one, self.local.now(), self.local.now())).wanted = one
+            entry = self._entries[key] = self._entries.get(key) or BacklogEntry(one, now, now)
+            entry.wanted = one
+            self._of_template.setdefault((key.object_id, key.generation), []).append(entry)
         return gone
 
     def due(self, waits: Callable[[ReplicaKey], bool] = lambda key: True) -> list[list[BacklogEntry]]:
@@ -114,7 +118,7 @@ class Backlog:
 
     def of_template(self, object_id: ObjectId, generation: Generation) -> list[BacklogEntry]:
         """Returns the replicas of that template that are wanted, placed or not."""
-        return [entry for key, entry in self._entries.items() if (key.object_id, key.generation) == (object_id, generation)]
+        return list(self._of_template.get((object_id, generation), ()))
 
     def of(self, shard: Shard) -> list[ReplicaKey]:
         """Returns what is wanted in that shard, placed or not."""

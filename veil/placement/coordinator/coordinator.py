@@ -25,6 +25,8 @@ from veil.placement.coordinator.pace import RoundPace
 from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.signatures import Countersignatures
+from veil.placement.coordinator.takeovers.offers import TakeoverOffers
+from veil.placement.coordinator.takeovers.pools import WantedPools
 from veil.placement.coordinator.unappended import Unappended
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.coordinator.waiting.handover import Handover
@@ -67,6 +69,7 @@ from veil.wire.placement.rounds import (
     Withheld,
 )
 from veil.wire.placement.silence import Silent
+from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -111,6 +114,10 @@ class Coordinator:
         )
         self.groups = GroupSearches(local, host, trials)
         self.handover = Handover(local, self.backlog, self._conditions, self._setting)
+        self.takeovers = TakeoverOffers(local, self.shards, self._waiting)
+        self._pools = WantedPools(local)
+        self._wanted: list[WantedReplica] = []
+        """The replicas that have an Instance object."""
 
     # what is told
 
@@ -121,17 +128,22 @@ class Coordinator:
 
         So do those that are ``ending``, whose objects stay until nobody holds them.
         """
+        self._wanted, wanted = wanted, [*wanted, *self._pools.wanted()]
         for key in self.backlog.set_wanted(wanted):
             self._conditions.forget(key)
             self._forget(key)
             if self.shards.is_acting(shard_of(key.object_id)):
-                self.leases.retire(key)
+                self._retire(key)
         for one in wanted:
             self.leases.want(one.key)
         for key in ending:
             if self.shards.is_acting(shard_of(key.object_id)):
                 self._forget(key)
-                self.leases.retire(key)
+                self._retire(key)
+
+    def _retire(self, key: ReplicaKey) -> None:
+        self.takeovers.places.retired(key, self.leases.get(key))
+        self.leases.retire(key)
 
     def view_changed(self) -> Effects:
         """Follows the chain after it has moved."""
@@ -151,6 +163,8 @@ class Coordinator:
     def tick(self) -> Effects:
         """Lets time pass: ends leases, advances rounds and appends, and opens new rounds."""
         self.shards.tick()
+        if self._pools.tick():
+            self.set_wanted(self._wanted)
         effects, self._parting = [*self._parting, *self.handover.tick(), *self._call_roll()], []
         for key in self.leases.expired():
             if self.shards.is_acting(shard_of(key.object_id)):  # others may have ceased to be told of it
@@ -213,7 +227,19 @@ class Coordinator:
         round = self._rounds.get(RoundId(accept.round))
         if round:
             self._sites.answered(round.open, signer)
-        return round.on_accept(signer, accept, signed) + self._after(round) if round else []
+            return round.on_accept(signer, accept, signed) + self._after(round)
+        leaves, effects = self.takeovers.on_accept(signer, accept)
+        return effects + self._take(shard_of(leaves[0].key.object_id), leaves) if leaves else []
+
+    def on_offered_places(self, signer: PeerId, offered: OfferedPlaces) -> Effects:
+        if self.shards.is_acting(shard_of(ObjectId(offered.object_id))):
+            self.takeovers.places.on_offered(signer, offered)
+        return self.takeovers.tick()
+
+    def on_pool_wanted(self, signer: PeerId, told: PoolWanted) -> Effects:
+        if self.shards.is_acting(shard_of(ObjectId(told.object_id))) and self._pools.on_wanted(signer, told):
+            self.set_wanted(self._wanted)
+        return self._open_rounds()
 
     def on_places_held(self, signer: PeerId, answer: PlacesHeld) -> Effects:
         return self.groups.on_held(signer, answer) + self._next(shard_of(ObjectId(answer.places.object_id)))
@@ -231,6 +257,7 @@ class Coordinator:
             if self._sites.answered(round.open, signer, decline.reason):
                 self.backlog.hasten(ObjectId(round.open.object_id), Generation(round.open.generation))
             return round.on_decline(signer, decline, signed) + self._after(round)
+        self.takeovers.on_decline(signer, decline)
         for key in self.leases.refused(signer, decline) if decline.reason == reasons.RELEASED else ():
             log.info("a winner no longer holds its reservation: its replica is placed again")
             self._winners.forget(key)
@@ -254,6 +281,9 @@ class Coordinator:
                 self._winners.forget(key)
             if not renew.moving:
                 self.backlog.settled(key)
+            self.takeovers.places.renewed(renew)
+            if renew.status.reason == reasons.STOPPED and self._pools.ended(key):
+                self.set_wanted(self._wanted)
         return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0))
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
@@ -275,12 +305,13 @@ class Coordinator:
 
     def _open_rounds(self) -> Effects:
         """Opens as many rounds as the committee admits: namespaces in turn, and in each the workload that is due longest."""
+        effects = self.takeovers.tick()
         if self.queue.is_waiting:
-            return self.queue.tell(self._undecided(), None)
-        under_way = self._under_way()
+            return effects + self.queue.tell(self._undecided(), None)
+        under_way = self._under_way() | self.takeovers.awaiting
         due = self.backlog.due(lambda key: key not in under_way and self._is_unheld(key))
-        effects: Effects = []
         waiting: list[list[BacklogEntry]] = []
+        due.sort(key=lambda group: group[0].wanted.object_id not in self._pools)  # others of its namespace wait for a pool
         for group in self._turns.order(due, lambda group: group[0].wanted.object_id[:16]):
             tried = None if waiting or not self._has_room() else self._try(group)
             effects += tried or []
@@ -332,6 +363,16 @@ class Coordinator:
         if demand is None or demand.resources != found.envelope.resources:
             return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the current key epoch")
         return self._open(group, parts, found, demand)
+
+    def _waiting(self, found: Anchored) -> list[ReplicaKey]:
+        """Returns the workload's replicas that may take over a place now, also those that pause."""
+        shard, keys = shard_of(found.object_id), (one.wanted.key for one in self.backlog.of_template(found.object_id, found.generation))
+        unheld = [key for key in keys if self.leases.get(key) is None and key.replica < found.envelope.replicas]
+        if not unheld or not self.shards.may_place(shard, found.block) or self._shard(shard).is_closed:
+            return []
+        waiting = sorted(set(unheld) - self._under_way())
+        room = found.envelope.replicas - len(self.leases.staying(found)) - (len(unheld) - len(waiting))
+        return waiting[: max(0, room)] if may_stay_above(found) else waiting
 
     def _lost_above(self, group: list[BacklogEntry], found: Anchored) -> Effects:
         """Shows that no node holds replicas whose numbers cannot be placed. The controller then replaces them."""
@@ -443,20 +484,8 @@ class Coordinator:
 
     def _after(self, round: Round) -> Effects:
         """Takes over what nodes have accepted, and ends the round when it is over."""
-        effects: Effects = []
-        appends, won = self._shard(round.shard), dict[bytes, list[WaitingLeaf]]()
-        for accepted in round.accepted():
-            key = key_of(accepted.leaf)
-            lease = self.leases.get(key)
-            free = lease is None or (round.held and lease.moving)
-            if self.backlog.get(key) is not None and free and key not in appends and key not in self._signatures.keys:
-                waiting = WaitingLeaf(accepted, round.base, round.held)
-                if not self.groups.hold(waiting):
-                    won.setdefault(accepted.leaf.peer, []).append(waiting)
-                    effects += self._conditions.show(key, reasons.APPENDING, "a node has accepted it")
-        for group in won.values():
-            effects += self._bind(round.shard, group)
-        effects += self._next(round.shard)
+        appends = self._shard(round.shard)
+        effects = self._take(round.shard, [WaitingLeaf(accepted, round.base, round.held) for accepted in round.accepted()])
         if round.over and self._rounds.pop(round.id, None) is not None:
             self._silent = frozenset(round.silent)
             self._liars |= {(round.open.epoch, member) for member in round.liars}
@@ -464,6 +493,20 @@ class Coordinator:
             effects += self._left(round) + self.groups.tick()
             effects += self._next(round.shard) if appends.has_group else []
         return effects
+
+    def _take(self, shard: Shard, leaves: Sequence[WaitingLeaf]) -> Effects:
+        """Begins to bind the leaves whose replicas still need a node."""
+        effects: Effects = []
+        appends, won = self._shard(shard), dict[bytes, list[WaitingLeaf]]()
+        for waiting in leaves:
+            key, lease = waiting.key, self.leases.get(waiting.key)
+            is_free = (lease is None or (waiting.held and lease.moving)) and key not in appends and key not in self._signatures.keys
+            if key in self.backlog and is_free and not self.groups.hold(waiting):
+                won.setdefault(waiting.accepted.leaf.peer, []).append(waiting)
+                effects += self._conditions.show(key, reasons.APPENDING, "a node has accepted it")
+        for group in won.values():
+            effects += self._bind(shard, group)
+        return effects + self._next(shard)
 
     def _bind(self, shard: Shard, group: list[WaitingLeaf]) -> Effects:
         """Binds the leaves by a second coordinator's signature where the cluster has a state channel, and else by the log."""
@@ -516,8 +559,8 @@ class Coordinator:
         return lease is None or lease.moving
 
     def _under_way(self) -> set[ReplicaKey]:
-        """Returns what rounds, held places and appends are to give a place."""
-        return self._appending().union(self.groups.holders, *(round.keys for round in self._rounds.values()))
+        """Returns what rounds, takeovers, held places and appends are to give a place."""
+        return self._appending().union(self.groups.holders, self.takeovers.keys, *(round.keys for round in self._rounds.values()))
 
     def _appending(self) -> set[ReplicaKey]:
         """Returns the replicas whose leaves wait for a signature or an append."""

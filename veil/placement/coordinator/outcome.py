@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from veil.placement.coordinator.proofs import ChoiceProof
+from veil.placement.coordinator.proofs import WinnerProof
 from veil.placement.rules.mark_counts import OfferAnswers
 from veil.types import PeerId
 from veil.wire.placement.rounds import Countersigned, Exclusion, Leaf
@@ -14,7 +14,7 @@ class Accepted:
 
     leaf: Leaf
     expires_s: int
-    proof: ChoiceProof | None
+    proof: WinnerProof | None
     signed: Countersigned | None = None
     """The signatures by which the winner holds the replica already; then there is no proof."""
 

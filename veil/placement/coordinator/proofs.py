@@ -10,7 +10,8 @@ from typing import Literal
 from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
 from veil.wire.placement.marks import MarkCountersign, MarkKeyRequest
-from veil.wire.placement.rounds import AnyBound, Countersign, KeyRequest, Leaf, transcript_root
+from veil.wire.placement.rounds import AnyBound, Bound, Countersign, KeyRequest, Leaf, transcript_root
+from veil.wire.placement.takeovers import TakeoverKeyRequest
 from veil.wire.signed import Signed
 
 Piece = Literal["resources", "template"]
@@ -105,3 +106,17 @@ class MarkProof:
 
 
 ChoiceProof = DecisionProof | MarkProof
+
+
+@dataclass(frozen=True, slots=True)
+class TakeoverProof:
+    """Shows that a node had a place for its replicas. No second coordinator signs for that."""
+
+    takeover: Signed
+    members: tuple[int, ...]
+
+    def key_request(self, winner: PeerId, piece: Piece, bound: AnyBound | None = None) -> TakeoverKeyRequest:
+        return TakeoverKeyRequest(takeover=self.takeover, piece=piece, bound=bound if isinstance(bound, Bound) else None)
+
+
+WinnerProof = ChoiceProof | TakeoverProof

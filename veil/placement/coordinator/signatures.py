@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.countersigner import Countersigner
+from veil.placement.coordinator.proofs import TakeoverProof
 from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.log.leaves import hash_of
@@ -63,7 +64,9 @@ class Countersignatures:
         proof, term = group[0].accepted.proof, self.local.ranking.term()
         ranks = self.local.ranking.coordinators(shard, term)
         others = [peer for peer in ranks if peer != self.local.peer and not self.local.liveness.gone(peer)]
-        if not self.local.view.policy().has_channel or proof is None or self.local.peer not in ranks or not others:
+        if not self.local.view.policy().has_channel or self.local.peer not in ranks or not others:
+            return []
+        if proof is None or isinstance(proof, TakeoverProof):
             return []
         leaves = tuple(waiting.accepted.leaf for waiting in group)
         said = self._countersigner.sign(shard, after, leaves)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.outcome import Accepted
-from veil.placement.coordinator.proofs import ChoiceProof
+from veil.placement.coordinator.proofs import WinnerProof
 from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.rules.eligibility import anchored
@@ -20,7 +20,7 @@ class Winners:
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
         self._leases = leases
-        self._proofs: dict[ReplicaKey, ChoiceProof] = {}
+        self._proofs: dict[ReplicaKey, WinnerProof] = {}
         self._due_s = 0.0
         self._asked: set[tuple[PeerId, bytes, bytes]] = set()
         """The winners, rounds and roots for which keys were asked since the last repetition."""
@@ -49,7 +49,7 @@ class Winners:
                 effects += self._tell(lease.bound, self._proofs.get(key))
         return effects
 
-    def _tell(self, bound: AnyBound, proof: ChoiceProof | None) -> Effects:
+    def _tell(self, bound: AnyBound, proof: WinnerProof | None) -> Effects:
         """Sends the proof to the winner; for a confidential workload also its template's key.
 
         One key opens the template for all replicas that the winner has of a round, so it is asked for once.

@@ -7,6 +7,7 @@ capacity reserved, and the promise is in the journal before the answer leaves.
 
 import logging
 from collections import Counter, OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -24,6 +25,7 @@ from veil.placement.rules.mark_counts import share_of
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.takeovers import read_takeover, transcript_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds
@@ -33,12 +35,14 @@ from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.own_rules import OwnRules
 from veil.placement.winner.pads import OwnPads, RoundTelemetry
 from veil.placement.winner.recent_offers import RecentOffers
+from veil.placement.winner.vacancies import Vacancies
 from veil.store.journal import Binding
-from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
+from veil.types import Digest, Figures, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.marks import MarkBoxes
-from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, Inputs, Leaf, Offer, Open, Telemetry
+from veil.wire.placement.rounds import Accept, Bound, Commit, ContentKeyShare, Decline, Inputs, Leaf, Offer, Open, Telemetry
+from veil.wire.placement.takeovers import TakeoverKeyRequest
 from veil.wire.signed import Signed
 from veil.wire.steering import is_at
 
@@ -80,13 +84,24 @@ class _Offered:
     part: SealedPart | None = None
     shares: dict[int, bytes] = field(default_factory=dict)
     answer: Send | None = None
+    places: dict[int, Bound] = field(default_factory=dict)
+    """The place that each replica takes over; none in a round."""
 
 
 class Candidate:
-    """Answers Open, Inputs, MarkBoxes, Offer; what comes after an acceptance is :class:`Holdings`'."""
+    """Answers Open, Inputs, MarkBoxes, Offer, Takeover; what comes after an acceptance is :class:`Holdings`'."""
 
-    def __init__(self, local: Local, capacity: CapacityPort, holdings: Holdings, counters: CounterTable, pads: OwnPads) -> None:
+    def __init__(
+        self,
+        local: Local,
+        capacity: CapacityPort,
+        holdings: Holdings,
+        counters: CounterTable,
+        pads: OwnPads,
+        freed: Callable[[], None] = lambda: None,
+    ) -> None:
         self.local = local
+        self.vacancies = Vacancies(local, capacity, holdings, freed)
         self._pads = pads
         self._capacity = capacity
         self._holdings = holdings
@@ -127,6 +142,7 @@ class Candidate:
             self._unseen[round] = (sender, opened, signed)
             _trim(self._unseen)
             return []
+        self.vacancies.give_up(opened.object_id)
         try:
             free, wanted = self._capacity.free(), self._score(parts, found, opened, sender)
             told = self._pads.tell(parts, free, wanted, optimistic=opened.optimistic)
@@ -296,6 +312,30 @@ class Candidate:
         offered.shares = {one.member: one.share for one in early if one.part == found.envelope.resources}
         return [FetchContent(Digest(found.envelope.resources)), *again]
 
+    def on_takeover(self, sender: PeerId, signed: Signed) -> Effects:
+        """Asks the committee for the key of the resources, if the places are still free. Raises WireInvalid."""
+        takeover, opened = read_takeover(signed, self.local.cluster)
+        round, parts = RoundId(opened.round), self.local.parts_of(opened.epoch)
+        is_ranked = self.local.ranking.may_coordinate(sender, Shard(opened.shard), Term(opened.term))
+        is_in_time = self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s()
+        if parts is None or not is_ranked or not is_in_time or opened.candidates != (self.local.peer,):
+            return []
+        known = self._offers.get((round, opened.replicas))
+        if known is not None and known.answer is not None:
+            return [known.answer]
+        found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
+        if found is None or found.generation < opened.generation:
+            return []  # it comes again
+        checked = all(place.leaf.checked for place in takeover.places)
+        offer = Offer(open=signed, transcript=transcript_of(signed), place=0, replicas=opened.replicas, checked=checked)
+        if found.generation > opened.generation or not all(self.vacancies.has(place, found) for place in takeover.places):
+            return [self._decline(sender, offer, round, reasons.STALE)]
+        places, deadline_s = dict(zip(opened.replicas, takeover.places, strict=True)), self.local.now() + self.local.settings.offer_s
+        self._offers[round, opened.replicas] = known or _Offered(offer, opened, sender, found, deadline_s, places=places)
+        _trim(self._offers)
+        request = self.local.sign(TakeoverKeyRequest(takeover=signed, piece="resources"))
+        return [FetchContent(Digest(found.envelope.resources)), *(Send(PeerId(peer), request) for peer in parts.key_epoch.committee)]
+
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Takes the sealed part of an offer."""
         effects: Effects = []
@@ -337,7 +377,7 @@ class Candidate:
                 effects.append(self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE)))
             elif offered.part is None:
                 effects.append(FetchContent(Digest(offered.found.envelope.resources)))
-        return effects + self.cover()
+        return effects + self.vacancies.tick() + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:
         unsealed = open_with(offered.part, offered.shares, "resources", ObjectId(offered.open.object_id))
@@ -348,23 +388,29 @@ class Candidate:
             resources = decode(plain, Resources)
         except WireInvalid:
             return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
-        if not is_asked_for(self.local, offered.open, resources, key):
+        if not offered.places and not is_asked_for(self.local, offered.open, resources, key):
             log.warning("round %s asked for resources that differ from its workload's", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.DEMAND_NOT_ANCHORED))]
-        if not self._marks.allow(offered.open, offered.offer):
+        if not offered.places and not self._marks.allow(offered.open, offered.offer):
             log.warning("round %s: this node showed no mark for its offer", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
         if (refusal := self._rules.refusal(offered.coordinator, offered.open, offered.found, resources.needs)) is not None:
             return [self._answer(offered, self._declined(offered, refusal.reason))]
+        promised = resources.total(overhead_bytes=self.local.traits.overhead_bytes(offered.found.envelope.selected_labels))
+        if not all(self.vacancies.fits(place, offered.found, promised) for place in offered.places.values()):
+            self.vacancies.give_up(offered.open.object_id)
+            return [self._answer(offered, self._declined(offered, reasons.CAPACITY_SHORT))]
+        effects: Effects = []
         try:
             with self._holdings.together():
-                answer = self._reserve(offered, resources)
+                effects += [effect for place in offered.places.values() for effect in self.vacancies.use(place)]
+                answer = self._reserve(offered, resources, promised)
         except StorageUnavailable as error:  # the reservations end by themselves
             log.error("an offer is declined: %s", error.message)
             answer = self._declined(offered, reasons.STORAGE_UNAVAILABLE)
-        return [self._answer(offered, answer)]
+        return [self._answer(offered, answer), *effects]
 
-    def _reserve(self, offered: _Offered, resources: Resources) -> Send:
+    def _reserve(self, offered: _Offered, resources: Resources, promised: Figures) -> Send:
         """Reserves as many of the replicas as there is exactly room for: capacity, then the journal, then the promise.
 
         What a quota or anti-affinity forbids by now is refused in the same words as what does not fit.
@@ -372,8 +418,6 @@ class Candidate:
         taken: list[int] = []
         salts: list[bytes] = []
         expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
-        overhead_bytes = self.local.traits.overhead_bytes(offered.found.envelope.selected_labels)
-        promised = resources.total(overhead_bytes=overhead_bytes)
         unable, share, before = False, self._share_max(offered.open), self._holdings.accepted_in(offered.open)
         for replica in offered.offer.replicas:
             if len(before.union(taken, [replica])) > share:

@@ -135,6 +135,9 @@ class Holdings:
         """Returns all bindings: reserved, bound (run them) and superseded (stop them, then :meth:`release`)."""
         return list(self._held.values())
 
+    def get(self, key: ReplicaKey) -> Binding | None:
+        return self._held.get(key)
+
     @property
     def waits_for_chain(self) -> bool:
         """True if a proof has come that this node's view does not confirm yet."""

@@ -7,6 +7,7 @@ from veil.wire.codec import Message, decode
 from veil.wire.placement.marks import MarkTranscript
 from veil.wire.placement.rounds import Bound, Countersigned, Transcript
 from veil.wire.scalars import Bytes32
+from veil.wire.signed import Signed
 
 
 class AuditQuestion(Message, frozen=True, tag="veil/audit-question.1"):
@@ -38,6 +39,12 @@ class MarkAuditAnswer(AuditAnswer, frozen=True, tag="veil/audit-answer.4"):
     signed: Countersigned | None
 
 
+class TakeoverAuditAnswer(AuditAnswer, frozen=True, tag="veil/audit-answer.5"):
+    """Answers for a leaf whose replica took over a place. It has no round, and so no transcript."""
+
+    takeover: Signed
+
+
 def answer_with(bound: Bound | None, transcript: Transcript | None, signed: Countersigned | None) -> AuditAnswer:
     """Returns the oldest form of answer that holds all of this, which the most versions read."""
     if isinstance(transcript, MarkTranscript):
@@ -49,7 +56,7 @@ def answer_with(bound: Bound | None, transcript: Transcript | None, signed: Coun
 
 def read_answer(content: bytes) -> AuditAnswer:
     """Returns an audit answer of any form. Raises WireInvalid."""
-    for form in (MarkAuditAnswer, SignedAuditAnswer):
+    for form in (MarkAuditAnswer, SignedAuditAnswer, TakeoverAuditAnswer):
         with suppress(WireInvalid):
             return decode(content, form)
     return decode(content, AuditAnswer)

@@ -47,6 +47,4 @@ class RoomNews:
             self._has_news = True
 
     def _coordinators(self) -> list[PeerId]:
-        term = self.local.ranking.term()
-        ranked = [(peer, shard) for shard in map(Shard, range(SHARDS)) for peer in self.local.ranking.coordinators(shard, term)]
-        return sorted({peer for peer, shard in ranked if not self.local.is_gone(peer) and self.local.may_act(peer, shard, term)})
+        return sorted({peer for shard in range(SHARDS) for peer in self.local.acting_for(Shard(shard))})

@@ -1,0 +1,169 @@
+"""Offers waiting replicas to the nodes that have places for them, and makes leaves of what they accept.
+
+Whatever goes wrong, the replica is left to an ordinary round.
+"""
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from veil import metrics
+from veil.placement import reasons
+from veil.placement.coordinator.appends import WaitingLeaf
+from veil.placement.coordinator.outcome import Accepted
+from veil.placement.coordinator.proofs import TakeoverProof
+from veil.placement.coordinator.shards import Shards
+from veil.placement.coordinator.takeovers.places import KnownPlaces
+from veil.placement.effects import Effects, KeepTakeover, Send
+from veil.placement.local import Local
+from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, eligible
+from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.takeovers import are_allowed, can_take_over, read_takeover, transcript_of
+from veil.placement.settings import ROUNDS_HELD_MAX
+from veil.types import ObjectId, PeerId, ReplicaKey, RoundId
+from veil.wire.nodes import KeyEpoch
+from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Accept, Bound, Decline, Leaf, Open
+from veil.wire.placement.takeovers import Takeover
+from veil.wire.signed import Signed
+from veil.wire.steering import is_at
+
+log = logging.getLogger(__name__)
+
+SENT_MAX = 4
+"""How often a takeover is sent within ``offer_s``: the node and the members may not have read the new template yet."""
+
+
+@dataclass(slots=True)
+class _Sent:
+    """Holds a takeover that waits for its answer. Times are monotonic."""
+
+    signed: Signed
+    open: Open
+    checked: bool
+    members: tuple[int, ...]
+    base: int
+    """The count of other nodes' appends when it was made."""
+    until_s: float
+    again_s: float = 0.0
+
+    @property
+    def node(self) -> PeerId:
+        return PeerId(self.open.candidates[0])
+
+
+class TakeoverOffers:
+    """Runs the takeovers of one coordinator. ``waiting`` returns the replicas of a workload that may be given a node now."""
+
+    def __init__(self, local: Local, shards: Shards, waiting: Callable[[Anchored], list[ReplicaKey]]) -> None:
+        self.local = local
+        self.places = KnownPlaces(local)
+        self.awaiting: set[ReplicaKey] = set()
+        """The replicas that need no round, because a place is about to fall vacant."""
+        self._shards = shards
+        self._waiting = waiting
+        self._sent: dict[RoundId, _Sent] = {}
+        self._outgrown: dict[ObjectId, int] = {}
+        """The template of each workload that is larger than its predecessor. No further node needs to see its figures."""
+
+    @property
+    def keys(self) -> set[ReplicaKey]:
+        """Returns the replicas that are offered."""
+        return {sent.open.key_of(replica) for sent in self._sent.values() for replica in sent.open.replicas}
+
+    def tick(self) -> Effects:
+        """Ends the takeovers that got no answer, makes new ones, and sends those that are due."""
+        now, parts, self.awaiting = self.local.now(), self.local.epoch, set()
+        self._sent = {round: sent for round, sent in self._sent.items() if now < sent.until_s}
+        for heir in self.places.heirs():
+            found = anchored(self.local.view, heir)
+            if found is not None and parts is not None and self._may_take_over(found, parts.key_epoch):
+                self._offer(found, parts.key_epoch)
+        due = [sent for sent in self._sent.values() if now >= sent.again_s]
+        for sent in due:
+            sent.again_s = now + self.local.settings.offer_s / SENT_MAX
+        return [Send(sent.node, sent.signed) for sent in due]
+
+    def _may_take_over(self, found: Anchored, epoch: KeyEpoch) -> bool:
+        """The keys of a template that was sealed in an earlier epoch come with its demand."""
+        is_sealed = anchored_demand(self.local.view, found.object_id, epoch.epoch) is not None
+        is_outgrown = self._outgrown.get(found.object_id) == found.generation
+        return is_sealed and not is_outgrown and are_allowed(self.local.view) and can_take_over(found.envelope)
+
+    def _offer(self, found: Anchored, epoch: KeyEpoch) -> None:
+        waiting, heir = self._waiting(found), found.object_id
+        vacant = self.places.vacant(heir) if waiting else []
+        able = eligible(self.local.view, found.envelope) if vacant else set()
+        by_node: dict[PeerId, dict[int, Bound]] = {}
+        for place in vacant:
+            node = PeerId(place.leaf.peer)
+            key = _first_for(found, waiting, node) if node in able and not self.local.is_gone(node) else None
+            if key is not None and len(by_node.get(node, ())) < REPLICAS_PER_ROUND_MAX:
+                by_node.setdefault(node, {})[key.replica] = place
+                waiting.remove(key)
+                self.places.use(heir, place)
+        for places in by_node.values():
+            self._begin(found, epoch, dict(sorted(places.items())))
+        self.awaiting.update(waiting[: self.places.awaited(heir, len(waiting))])
+
+    def _begin(self, found: Anchored, epoch: KeyEpoch, places: dict[int, Bound]) -> None:
+        settings = self.local.settings
+        takeover = Takeover(
+            term=self.local.ranking.term(),
+            object_id=found.object_id,
+            generation=found.generation,
+            replicas=tuple(places),
+            epoch=epoch.epoch,
+            places=tuple(places.values()),
+            expires_s=self.local.wall_s() + int(settings.round_s),
+        )
+        signed, members = self.local.sign(takeover), tuple(range(1, len(epoch.committee) + 1))
+        opened, checked = read_takeover(signed, self.local.cluster)[1], all(place.leaf.checked for place in places.values())
+        base, until_s = self._shards.news(shard_of(found.object_id)), self.local.now() + settings.offer_s
+        self._sent[RoundId(opened.round)] = _Sent(signed, opened, checked, members, base, until_s)
+        log.info("takeover %s of %d places", opened.round.hex()[:8], len(places))
+
+    def on_accept(self, signer: PeerId, accept: Accept) -> tuple[list[WaitingLeaf], Effects]:
+        """Returns the leaves of what a node has accepted."""
+        sent = self._answered(signer, accept.round, "Placed")
+        if sent is None or not set(accept.replicas) <= set(sent.open.replicas) or len(accept.salts) != len(accept.replicas):
+            return [], []
+        proof = TakeoverProof(sent.signed, sent.members)
+        leaves = [_leaf(sent, replica, salt) for replica, salt in zip(accept.replicas, accept.salts, strict=True)]
+        waiting = [WaitingLeaf(Accepted(leaf, accept.expires_s, proof), sent.base, False) for leaf in leaves]
+        return waiting, [KeepTakeover(RoundId(accept.round), sent.signed)]
+
+    def on_decline(self, signer: PeerId, decline: Decline) -> None:
+        sent = self._answered(signer, decline.round, "Declined")
+        if sent is not None and decline.reason == reasons.CAPACITY_SHORT:
+            self._outgrown[ObjectId(sent.open.object_id)] = sent.open.generation
+            if len(self._outgrown) > ROUNDS_HELD_MAX:
+                del self._outgrown[next(iter(self._outgrown))]
+
+    def _answered(self, signer: PeerId, round: bytes, outcome: str) -> _Sent | None:
+        sent = self._sent.get(RoundId(round))
+        if sent is None or sent.node != signer:
+            return None
+        metrics.ROUNDS.labels("takeover", outcome).inc()
+        return self._sent.pop(RoundId(round))
+
+
+def _first_for(found: Anchored, waiting: list[ReplicaKey], node: PeerId) -> ReplicaKey | None:
+    """Returns the replica that gets a place on ``node``: one whose data is there, else one without data."""
+    places = [(key, found.envelope.steering.place(key.replica)) for key in waiting]
+    with_data = (key for key, place in places if place and is_at(place, node))
+    return next(with_data, None) or next((key for key, place in places if not place), None)
+
+
+def _leaf(sent: _Sent, replica: int, salt: bytes) -> Leaf:
+    opened = sent.open
+    return Leaf(
+        salt=salt,
+        object_id=opened.object_id,
+        generation=opened.generation,
+        replica=replica,
+        round=opened.round,
+        epoch=opened.epoch,
+        transcript=transcript_of(sent.signed),
+        peer=sent.node,
+        checked=sent.checked,
+    )

@@ -1,0 +1,103 @@
+"""Decides which replica may take over which place. Coordinator, committee members, the node and auditors go by the same rules.
+
+A takeover asks nobody about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
+nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not.
+"""
+
+from collections.abc import Hashable
+
+from veil.errors import Untrusted, WireInvalid
+from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import hash_of
+from veil.placement.ports import ClusterView
+from veil.placement.rules.eligibility import Anchored, anchored, eligible
+from veil.placement.rules.groups import is_group
+from veil.placement.rules.ranking import shard_of
+from veil.types import ClusterId, Digest, ObjectId, PeerId, RoundId
+from veil.wire.codec import canonical, encode, sha256
+from veil.wire.objects import Envelope, object_id
+from veil.wire.placement.rounds import Bound, Open
+from veil.wire.placement.takeovers import LABEL_NEXT_RUN, Takeover
+from veil.wire.policy import FIRST_HAND_SINCE
+from veil.wire.signed import Signed, open_signed
+
+POOL_MAX_S = 120.0
+"""How long a pool may hold its places."""
+
+
+def are_allowed(view: ClusterView) -> bool:
+    """True if all nodes know takeovers. With a state channel a decision is faster, because its leaf waits for no block."""
+    policy = view.policy()
+    return policy.least_version >= FIRST_HAND_SINCE and not policy.has_channel
+
+
+def can_take_over(envelope: Envelope) -> bool:
+    """True unless the workload's replicas are placed with regard to each other."""
+    return not (is_group(envelope) or envelope.apart or envelope.pool)
+
+
+def wishes_of(envelope: Envelope) -> Hashable:
+    """Returns what a workload asks of its nodes. A place goes only to a replica that asks the same, so a change takes effect."""
+    selection = (canonical(envelope.selected_labels), canonical(envelope.tolerations), repr(envelope.node_affinity))
+    trust = (envelope.vouched_labels, envelope.datasets, envelope.organisations)
+    return envelope.policy, envelope.region, envelope.anti_affinity, selection, trust
+
+
+def next_run_of(found: Anchored) -> ObjectId | None:
+    """Returns the workload that gets the places of ``found``'s replicas once they have succeeded, if it names one."""
+    name = found.envelope.labels.get(LABEL_NEXT_RUN)
+    return object_id(found.envelope.namespace, name) if name else None
+
+
+def has_more_to_run(envelope: Envelope) -> bool:
+    """True if the workload is a Job whose replicas run one after the other, and that has not ended."""
+    steering = envelope.steering
+    return bool(steering.parallelism) and envelope.replicas > (steering.parallelism or 0) and steering.ended is None
+
+
+def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
+    """True if the place is one of the workload itself, of its run before, or of a pool of its namespace."""
+    before = ObjectId(place.leaf.object_id)
+    if before == heir:
+        return True
+    found = anchored(view, before)
+    return found is not None and before[:16] == heir[:16] and (found.envelope.pool or next_run_of(found) == heir)
+
+
+def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:
+    """Returns a takeover, and the same as a round whose one candidate is its node. Raises SignatureInvalid, WireInvalid."""
+    takeover = open_signed(signed, cluster, Takeover)
+    nodes, leaves = {place.leaf.peer for place in takeover.places}, {hash_of(place.leaf) for place in takeover.places}
+    if len(nodes) > 1 or not len(leaves) == len(takeover.places) == len(set(takeover.replicas)) == len(takeover.replicas):
+        raise WireInvalid("a takeover needs one place for each replica, all on one node")
+    return takeover, Open(
+        round=RoundId(transcript_of(signed)[:16]),
+        shard=shard_of(ObjectId(takeover.object_id)),
+        term=takeover.term,
+        object_id=takeover.object_id,
+        generation=takeover.generation,
+        replicas=takeover.replicas,
+        epoch=takeover.epoch,
+        circuit="",
+        demand=bytes(32),
+        candidates=tuple(nodes),
+        expires_s=takeover.expires_s,
+    )
+
+
+def transcript_of(signed: Signed) -> Digest:
+    """Returns what a leaf says about the takeover that made it."""
+    return sha256(b"veil/takeover.1" + encode(signed))
+
+
+def check_places(local: Local, takeover: Takeover, found: Anchored) -> None:
+    """Raises Untrusted unless the workload ``found`` may take these places, by this node's own view."""
+    if not are_allowed(local.view) or not can_take_over(found.envelope):
+        raise Untrusted("the workload needs a decision")
+    if max(takeover.replicas) >= found.envelope.replicas:
+        raise Untrusted("the chain has fewer replicas")
+    if PeerId(takeover.places[0].leaf.peer) not in eligible(local.view, found.envelope):
+        raise Untrusted("the node is not eligible")
+    if not all(is_left_to(local.view, place, found.object_id) and is_bound(local, place) for place in takeover.places):
+        raise Untrusted("a place is not in the log, or is not left to this workload")
