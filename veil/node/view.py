@@ -11,7 +11,7 @@ from veil.errors import WireInvalid
 from veil.placement.ports import Asker
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
-from veil.store.rows import Announced, LogRow, NodeRow, ObjectRow
+from veil.store.rows import Announced, LogRow, NodeRows, ObjectRow
 from veil.store.weakening import limits_in
 from veil.types import ObjectId, PeerId, Term
 from veil.wire.forms import EXTENSIBLE_SINCE
@@ -53,7 +53,7 @@ class NodeView:
         unreadable = row is not None and kind == KINDS["Workload"] and not row.deleting and envelope_of(row) is None
         return None if unreadable else row
 
-    def nodes(self) -> list[NodeRow]:
+    def nodes(self) -> NodeRows:
         return self._projection.nodes()
 
     def log(self, shard: int) -> list[LogRow]:

@@ -12,7 +12,7 @@ from typing import Protocol
 from veil.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator
 from veil.objects.padded import LatePads
 from veil.store.journal import Binding, SpentRound
-from veil.store.rows import LogRow, NodeRow, ObjectRow
+from veil.store.rows import LogRow, NodeRows, ObjectRow
 from veil.types import Address, Digest, Epoch, Figures, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Term
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import Envelope
@@ -52,7 +52,7 @@ class ClusterView(Protocol):
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None: ...
 
-    def nodes(self) -> list[NodeRow]: ...
+    def nodes(self) -> NodeRows: ...
 
     def log(self, shard: int) -> list[LogRow]: ...
 

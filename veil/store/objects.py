@@ -22,6 +22,7 @@ import msgspec
 
 from veil.errors import NotFound, Refused
 from veil.store.database import open_cache
+from veil.store.groups import GroupOf, Groups, Name
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.types import Clock, Obj, Random, SystemClock, SystemRandom, rfc3339
 
@@ -98,7 +99,10 @@ class ObjectStore:
         self._clock = clock or SystemClock()
         self._random = random or SystemRandom()
         self._database = open_cache(path, STORE_SCHEMA, STORE_VERSION)
-        self._objects: dict[str, dict[tuple[str, str], Obj]] = {}
+        self._objects: dict[str, dict[Name, Obj]] = {}
+        self._orders: dict[str, builtins.list[Name]] = {}
+        """The sorted names of each kind, until an object comes or goes."""
+        self._groups: dict[str, dict[GroupOf, Groups]] = {}
         self._windows: dict[str, _Window] = {}
         self._subscribers: dict[str, builtins.list[Callable[[WatchEvent], None]]] = {}
         self._dirty: set[Key] = set()
@@ -149,8 +153,19 @@ class ObjectStore:
 
     def list(self, kind: str, namespace: str | None = None) -> builtins.list[Obj]:
         """By namespace and name; None lists all namespaces."""
-        items = sorted(self._objects.get(kind, {}).items())
-        return [obj for (where, _), obj in items if namespace is None or where == namespace]
+        if namespace is not None:
+            return self.grouped(kind, _namespace_of).of(namespace)
+        objects = self._objects.get(kind, {})
+        if kind not in self._orders:
+            self._orders[kind] = sorted(objects)
+        return [*map(objects.__getitem__, self._orders[kind])]
+
+    def grouped(self, kind: str, group_of: GroupOf) -> Groups:
+        """Returns the objects of ``kind`` in groups. The store keeps them for good, so ``group_of`` is a module's function."""
+        groups = self._groups.setdefault(kind, {})
+        if group_of not in groups:
+            groups[group_of] = Groups(self._objects.setdefault(kind, {}), group_of)
+        return groups[group_of]
 
     def count(self, kind: str) -> int:
         """How many there are, in all namespaces."""
@@ -237,6 +252,10 @@ class ObjectStore:
                 self._later = asyncio.get_running_loop().call_later(UNHURRIED_S, self._flush_late)
 
     def _changed(self, key: Key, event: WatchEvent) -> None:
+        if event.type != "MODIFIED":
+            self._orders.pop(key[0], None)
+        for groups in self._groups.get(key[0], {}).values():
+            groups.changed(key[1:])
         self._dirty.add(key)
         self._flush()
         self._window(key[0]).add(event)
@@ -278,3 +297,7 @@ class ObjectStore:
 
     def _new_uid(self) -> str:
         return str(uuid.UUID(bytes=self._random.bytes(16), version=4))
+
+
+def _namespace_of(obj: Obj) -> str:
+    return str(obj["metadata"].get("namespace", ""))

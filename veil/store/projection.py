@@ -7,7 +7,7 @@ besides, and so is what was read of another table until that changes: everything
 
 import asyncio
 import logging
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
@@ -30,6 +30,7 @@ from veil.store.rows import (
     LogRow,
     NamespaceRow,
     NodeRow,
+    NodeRows,
     NoticeRow,
     ObjectRow,
     ProjectionCursor,
@@ -57,6 +58,7 @@ from veil.store.tables import (
     TABLES,
     TERMS,
     Row,
+    Table,
     Tables,
 )
 from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
@@ -94,6 +96,10 @@ class Projection:
         self._subscribers: list[Callable[[], None]] = []
         self._objects: dict[Key, ObjectRow] = {}
         self._ahead = Ahead()
+        self._by_kind: defaultdict[int, dict[ObjectId, ObjectRow]] = defaultdict(dict)
+        """The objects as they count now."""
+        self._object_subscribers: list[Callable[[Key], None]] = []
+        self._revisions = Counter[str]()
         self.annexes: dict[bytes, Annex] = {}
         """The annexes that envelopes name, by digest, as far as :class:`veil.objects.reader.ChainReader` has fetched them."""
         self._tip: BlockRow | None = None
@@ -137,7 +143,8 @@ class Projection:
         self._known.clear()
         self.revision += 1
         self.log_revision += 1
-        self._look_ahead()
+        self._revisions.update(iter(TABLES))
+        self._look_ahead([*((kind, of) for kind, rows in self._by_kind.items() for of in rows), *self._objects])
 
     def _once(self, table: str, what: Any, read: Callable[[], T]) -> T:
         """What ``read`` gives, read again only after ``table`` has changed. ``what`` names it among all that is read there."""
@@ -169,12 +176,13 @@ class Projection:
         self._tip = writer.tip
         self.revision += bool(writer.changed - _PASSING - {LOG.name})
         self.log_revision += LOG.name in writer.changed
+        self._revisions.update(writer.changed)
         for name in writer.changed:
             self._known.pop(name, None)
         if ORGANISATIONS.name in writer.changed:
             self._known.pop(NODES.name, None)
-        if writer.changed & {OBJECTS.name, NAMESPACES.name}:
-            self._look_ahead()
+        if writer.touched or NAMESPACES.name in writer.changed:
+            self._look_ahead(writer.touched)
         for callback in tuple(self._subscribers):
             callback()
 
@@ -201,6 +209,17 @@ class Projection:
         """
         self._subscribers.append(callback)
         return lambda: self._subscribers.remove(callback)
+
+    def subscribe_objects(self, callback: Callable[[Key], None]) -> None:
+        """Has ``callback`` (quick, raises nothing, reads nothing) called with each object that is there, and from now on with each
+        that comes, changes or goes. That is before the subscribers of :meth:`subscribe` are called."""
+        self._object_subscribers.append(callback)
+        for row in self.objects():
+            callback((row.kind, row.object_id))
+
+    def revision_of(self, *tables: Table) -> int:
+        """Returns a number that rises when one of ``tables`` changes."""
+        return sum(self._revisions[table.name] for table in tables)
 
     async def wait_until(self, predicate: Callable[[], bool], timeout_s: float) -> None:
         """Return once ``predicate`` holds; it is asked now and after every batch. Raises DeadlineExceeded."""
@@ -237,8 +256,9 @@ class Projection:
         return row[2] if row else 0
 
     def objects(self, kind: int | None = None) -> list[ObjectRow]:
-        rows = self._objects | self._ahead.shown if self._ahead.shown else self._objects
-        return [row for key, row in rows.items() if row is not None and (kind is None or key[0] == kind)]
+        if kind is not None:
+            return list(self._by_kind[kind].values())
+        return [row for row in (self._objects | self._ahead.shown).values() if row is not None]
 
     def deleted(self) -> Mapping[Key, DeletedRow]:
         """Returns the deleted objects that left data behind: the last one of each name (:mod:`veil.store.deleted_claims`)."""
@@ -259,10 +279,21 @@ class Projection:
         for callback in tuple(self._subscribers):
             callback()
 
-    def _look_ahead(self) -> None:
+    def _look_ahead(self, touched: Iterable[Key] = ()) -> None:
+        """Finds out what counts now of the objects that are ahead or were ``touched``, and reports those that have changed."""
+        before = self._ahead.shown
         if self._ahead:
             ended = self._once(ENDED.name, "all", self._ended)
             self._ahead.look(self._objects, ended, lambda namespace: self.namespace(namespace).awaits_owner)
+        for kind, of in (*touched, *before, *self._ahead.shown):
+            if (row := self.object(kind, of)) == self._by_kind[kind].get(of):
+                continue
+            if row is None:
+                del self._by_kind[kind][of]
+            else:
+                self._by_kind[kind][of] = row
+            for callback in self._object_subscribers:
+                callback((kind, of))
 
     def _ended(self) -> dict[Key, int]:
         return {(kind, object_id): generation for kind, object_id, generation in self._tables.scan(ENDED)}
@@ -351,24 +382,23 @@ class Projection:
 
     # nodes, epochs, policy
 
-    def members(self) -> dict[PeerId, NodeRow]:
+    def members(self) -> Mapping[PeerId, NodeRow]:
         """Returns the nodes that may be in the mesh: proven, and Active or Cordoned."""
-        return {row.peer: row for row in self.nodes() if row.is_member}
+        return self.nodes().members
 
-    def nodes(self) -> list[NodeRow]:
+    def nodes(self) -> NodeRows:
         """Every peer ever registered, in the order of registration. Only proven ones are eligible for anything."""
 
-        def read() -> list[NodeRow]:
+        def read() -> NodeRows:
             origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
             rows = [node_from(row) for row in self._tables.scan(NODES)]
             rows = [replace(row, origin=origins[row.operator]) if row.operator in origins else row for row in rows]
-            return _with_unique_names(sorted(rows, key=lambda row: row.registered_rv))
+            return NodeRows(_with_unique_names(sorted(rows, key=lambda row: row.registered_rv)))
 
-        return list(self._once(NODES.name, "all", read))
+        return self._once(NODES.name, "all", read)
 
     def node(self, peer: PeerId) -> NodeRow | None:
-        by_peer = self._once(NODES.name, "by peer", lambda: {row.peer: row for row in self.nodes()})
-        return by_peer.get(peer)
+        return self.nodes().by_peer.get(peer)
 
     def organisation_of(self, account: Address) -> Address:
         """The account that stands for ``account`` wherever operators are counted."""
@@ -489,7 +519,7 @@ def _with_unique_names(rows: list[NodeRow]) -> list[NodeRow]:
     for row in rows:
         name = row.name if row.name not in taken else f"{row.name[:54]}-{row.peer.hex()[:8]}"
         taken.add(name)
-        named.append(replace(row, name=name))
+        named.append(row if name == row.name else replace(row, name=name))
     return named
 
 

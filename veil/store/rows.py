@@ -1,10 +1,18 @@
 """The rows of the projection: what the chain says, as values."""
 
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cached_property
+from typing import Any, TypeVar
 
 from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
 from veil.wire.nodes import NodeInfo
+
+T = TypeVar("T")
+
+DERIVED_MAX = 256
+"""How many results a :class:`NodeRows` remembers; the oldest is forgotten. Workloads choose what is asked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,6 +108,32 @@ class NodeRow:
     def is_of(self, operator: Address, block: int) -> bool:
         """Whether ``operator`` spoke for the node in ``block``, if that was a member then."""
         return operator == next((former for former, last in self.former if block <= last), self.operator)
+
+
+class NodeRows(tuple[NodeRow, ...]):
+    """Holds all registered peers at one moment. It never changes, so what follows from it is worked out once."""
+
+    @cached_property
+    def by_peer(self) -> dict[PeerId, NodeRow]:
+        return {row.peer: row for row in self}
+
+    @cached_property
+    def members(self) -> dict[PeerId, NodeRow]:
+        """Returns the nodes that may be in the mesh: proven, and Active or Cordoned."""
+        return {row.peer: row for row in self if row.is_member}
+
+    @cached_property
+    def _derived(self) -> dict[Hashable, Any]:
+        return {}
+
+    def derived(self, key: Hashable, make: Callable[[], T]) -> T:
+        """Returns what ``make`` returns, and remembers it. ``key`` has all that it depends on besides these rows."""
+        if key not in self._derived:
+            if len(self._derived) >= DERIVED_MAX:
+                del self._derived[next(iter(self._derived))]
+            self._derived[key] = make()
+        found: T = self._derived[key]
+        return found
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

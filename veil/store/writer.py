@@ -70,6 +70,8 @@ class Writer:
         self._database = database
         self._tables = Tables(database)
         self._objects = objects
+        self.touched: list[tuple[int, ObjectId]] = []
+        """The objects that may not be what they were."""
         self._block = self._time_s = 0
         self.term = Term(0)
         """Of the block that was begun."""
@@ -123,8 +125,10 @@ class Writer:
         self._tables.undo(to_block)
         self._tables.changed.add("finality")
         self._database.execute("UPDATE finality SET block = ? WHERE block > ?", (to_block, to_block))
+        self.touched += self._objects
         self._objects.clear()
         self._objects.update({(row[0], row[1]): object_from(row) for row in self._tables.scan(OBJECTS)})
+        self.touched += self._objects
         self._tip, self._hourly = self._read_tip(), None
 
     def finalize(self, level: str, block: int) -> None:
@@ -167,6 +171,7 @@ class Writer:
     def put_object(self, row: ObjectRow) -> None:
         new = (row.kind, row.object_id) not in self._objects
         self._objects[row.kind, row.object_id] = row
+        self.touched.append((row.kind, row.object_id))
         values = (
             row.kind,
             row.object_id,
@@ -192,6 +197,7 @@ class Writer:
 
     def delete_object(self, kind: int, object_id: ObjectId) -> None:
         before = self._objects.pop((kind, object_id), None)
+        self.touched.append((kind, object_id))
         if before is not None and self._tables.read(ENDED, *CHANNEL_KNOWN) is not None:
             self._tables.write(ENDED, (kind, object_id, before.generation), block=self._block)
         self._tables.erase(OBJECTS, kind, object_id, block=self._block)

@@ -152,7 +152,7 @@ def test_a_registration_that_is_not_the_old_one_inherits_nothing(chain: FakeChai
 def test_events_of_a_node_that_never_registered_are_left_out(chain: FakeChain, caplog: pytest.LogCaptureFixture) -> None:
     projection = Projection(None, chain.cluster)
     told(projection, 1, NodeStatusChanged(rv=1, peer=identity(0).peer_id, status=NodeStatus.ACTIVE))
-    assert projection.nodes() == []
+    assert not projection.nodes()
     assert "never registered" in caplog.text
     projection.close()
 

@@ -21,7 +21,7 @@ from veil.placement import messages
 from veil.placement.coordinator import openings
 from veil.placement.ports import Asker, EpochParts
 from veil.store.journal.rounds import is_one_more
-from veil.store.rows import LogRow, NodeRow, ObjectRow
+from veil.store.rows import LogRow, NodeRow, NodeRows, ObjectRow
 from veil.store.terms import term_of
 from veil.types import Figures, Secret
 from veil.wire.codec import decode, digest, encode, sha256
@@ -497,7 +497,7 @@ class StaticView:
         return self.objects.get((kind, object_id))
 
     def nodes(self):
-        return list(self.node_rows)
+        return NodeRows(self.node_rows)
 
     def log(self, shard):
         return [row for _, row in sorted(self.logs.get(shard, {}).items())]
