@@ -51,6 +51,8 @@ class ActingHome:
         self._seen: dict[bytes, _Acting] = {}
         """What the last :meth:`sync` found, by namespace."""
         self._unheard_since_s: dict[PeerId, float] = {}
+        self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
+        """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
 
     def of(self, namespace: bytes, able: Able = any_release) -> PeerId | None:
         """Returns the home node that acts now; None while none is alive and ``able``."""
@@ -61,9 +63,10 @@ class ActingHome:
 
         This node is able to do what it asks about, and so is a member that has said nothing yet.
         """
-        members = {member.peer: member for member in self._mesh.members()}
+        if (seen := self._mesh.members()) != self._members[0]:
+            self._members = seen, {member.peer: member for member in seen}
         for peer in homes:
-            member = members.get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
+            member = self._members[1].get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
             is_silent = _is_unheard(member) and not member.metadata
             if self._is_alive(member) and (peer == self._mesh.peer_id or is_silent or able(member.metadata)):
                 return peer

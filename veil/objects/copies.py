@@ -92,8 +92,8 @@ class Copies:
         """Asks others which of ``digests`` they keep, if too few are known to: a node that has just started knows of none."""
         states = self._others()
         living = [peer for peer, state in states.items() if state is PeerState.ALIVE]
-        enough = min(COPIES, len(states))
-        unsure = [digest for digest in digests if len(self._holders.get(digest, set()).intersection(living)) < enough]
+        enough, alive = min(COPIES, len(states)), set(living)
+        unsure = [digest for digest in digests if len(self._holders.get(digest, set()) & alive) < enough]
         asked = self._in_order(living, ())[:ASKED_MAX]
         for first in range(0, len(unsure), KEPT_MAX):
             question = encode(KeptContents(digests=tuple(unsure[first : first + KEPT_MAX])))
@@ -111,16 +111,25 @@ class Copies:
         asked = decode(payload, KeptContents).digests
         return encode(KeptContents(digests=tuple([digest for digest in asked if await self._mesh.has(Digest(digest))])))
 
+    def lacking(self, digests: Collection[Digest]) -> set[Digest]:
+        """Returns those of ``digests`` for which :meth:`complete` has something to do."""
+        living, enough = self._living()
+        return {one for one in digests if one not in self._here or len(self._holders.get(one, set()) & living) < enough}
+
+    def _living(self) -> tuple[set[PeerId], int]:
+        """Returns the other members that are not dead, and how many are to keep a content."""
+        states = self._others()
+        return {peer for peer, state in states.items() if state in (PeerState.ALIVE, PeerState.SUSPECT)}, min(COPIES, len(states))
+
     async def complete(self, digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
         """Pushes what too few members keep to others that are alive; returns True if all have their copies now.
 
         Members that are dead keep none. What this node lacks itself is fetched first.
         """
-        states = self._others()
-        living = {peer for peer, state in states.items() if state in (PeerState.ALIVE, PeerState.SUSPECT)}
+        living, enough = self._living()
         complete = True
         for digest in digests:
-            missing = min(COPIES, len(states)) - len(self._holders.get(digest, set()) & living)
+            missing = enough - len(self._holders.get(digest, set()) & living)
             if missing <= 0 and digest in self._here:
                 continue
             if await self._is_here(digest) and missing > 0:

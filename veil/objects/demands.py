@@ -22,7 +22,7 @@ from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.resharing import SealedParts, by_home, by_winner
 from veil.objects.sealing import EpochKeys
-from veil.store.envelopes import demand_in
+from veil.store.envelopes import demand_in, envelope_of
 from veil.store.journal import Binding
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -155,7 +155,7 @@ class Demands:
         """
         await self.sweep()
         running = {(one.object_id, one.generation): one for one in held if one.state == "bound" and one.template}
-        wanted = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD)]
+        wanted = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has(row, keys)]
         at_once, made = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_Made | None]()
 
         async def make(row: ObjectRow, keys: EpochKeys) -> None:
@@ -172,6 +172,11 @@ class Demands:
             for row, keys in wanted:
                 group.create_task(make(row, keys))
             return await self._anchor_together(made, len(wanted), group)
+
+    def _has(self, row: ObjectRow, keys: EpochKeys) -> bool:
+        """True if the chain has the demand of the workload's present resources."""
+        envelope, found = envelope_of(row), self.anchored(row.object_id, keys.epoch)
+        return envelope is not None and found is not None and found.resources == envelope.resources
 
     async def _anchor_together(self, made: "asyncio.Queue[_Made | None]", left: int, group: asyncio.TaskGroup) -> int:
         """Anchors demands as they are made, and returns how many.

@@ -5,10 +5,13 @@ local to this node (annotations, finalizers, status) stays as it is. Objects tha
 
 Any account that may write in some namespace chooses what is in an envelope and behind its digests. So each object is assembled by
 itself: one that cannot be read, or whose parts cannot be had, keeps no other waiting.
+
+The reader looks only at what may have changed: a write costs the same however many objects and nodes there are.
 """
 
 import asyncio
 import logging
+from collections import Counter
 from collections.abc import Container
 from typing import NamedTuple, TypeVar
 
@@ -26,13 +29,15 @@ from veil.objects.claims.views import as_read
 from veil.objects.contents import Contents, fetch_annex
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
+from veil.store.ahead import Key
 from veil.store.deleted_claims import held_claim
 from veil.store.envelopes import envelope_of
-from veil.store.objects import ObjectStore
+from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
+from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES
 from veil.store.writer import NODE
-from veil.types import SHARDS, Clock, Digest, Obj, ObjectId, SystemClock, rfc3339
+from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, rfc3339
 from veil.wire.codec import Message, decode
 from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.images import EVERY_IMAGE, ImageList
@@ -49,7 +54,9 @@ FETCHES_AT_ONCE = 64
 """How many objects have their parts fetched at a time and are written together: a missing part holds up no more than these."""
 
 LOOK_AGAIN_S = 10.0
-"""How often all objects are looked at though nothing has changed that is known to change them."""
+"""How often the reader looks at what changes without an event: a claim's data is held for a time, and contents arrive."""
+
+_KIND_NAMES = {KINDS[kind]: kind for kind in ANCHORED_KINDS}
 
 M = TypeVar("M", bound=Message)
 Version = tuple[int | bytes | str, ...]
@@ -84,7 +91,13 @@ class ChainReader:
         self._projection = projection
         self._contents = contents
         self._mesh = mesh
-        self._done: dict[ObjectId, tuple[Version, bool]] = {}
+        self._done: dict[Key, tuple[Version, bool]] = {}
+        self._due: dict[Key, None] = {}
+        """The objects that may not be shown as the chain has them, the oldest change first."""
+        self._stored: dict[Key, tuple[str, str]] = {}
+        """Namespace and name of each object in the store."""
+        self._annex_of: dict[Key, bytes] = {}
+        self._annex_uses = Counter[bytes]()
         self._placements: dict[Append, bool] = {}
         """The appends shown, and whether with their leaves."""
         self._new_s: dict[Append, float] = {}
@@ -92,15 +105,23 @@ class ChainReader:
         self._batches_again_s = 0.0
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
         """The registry rows and mesh members from which the shown Nodes were made."""
+        self._nodes_as_of: tuple[object, ...] = ()
         self._agreed: tuple[object, ...] = ()
         """What the shown key epochs and policy were made from, once all of it was here."""
-        self._as_of: tuple[object, ...] = ()
+        self._revision = self._setting = -1
+        self._lent_as_of = (0, 0)
         self._look_again_s = 0.0
         self.incomplete = 0
         """How many objects lack a part that could not be fetched yet."""
         self._lives_as_of = -1
         self._forget_earlier_lives()
         projection.subscribe(self._forget_earlier_lives)
+        projection.subscribe_objects(self._row_changed)
+        store.subscribe("Node", self._node_changed)
+        for kind in ANCHORED_KINDS:
+            store.subscribe(kind, self._stored_changed)
+            for obj in store.list(kind):
+                self._stored_changed(WatchEvent("ADDED", obj, 0))
 
     async def sync(self) -> None:
         """Makes every served object but Placements what the chain says. Raises MeshUnavailable, at the end, while parts are
@@ -108,37 +129,63 @@ class ChainReader:
 
         While the registry stays as it is, nothing changes but what SWIM says of nodes.
         """
-        now_s = asyncio.get_running_loop().time()
-        as_of = (self._projection.revision, self._contents.lendings)
-        changed = (as_of, self._shown()) != self._as_of or bool(self.incomplete) or now_s >= self._look_again_s
+        now_s, revision = asyncio.get_running_loop().time(), self._projection.revision
+        is_time = now_s >= self._look_again_s
+        self._add_dependents(is_time=is_time)
         with self._store.batch():
-            if changed:
-                self._nodes.clear()
-                self._remove_foreign()
+            self._remove_foreign()
             self._sync_nodes()
-        if changed:
+        if is_time or revision != self._revision or self._due:
             await self._sync_agreed()
             await self._sync_objects()
-            self._as_of, self._look_again_s = (as_of, self._shown()), now_s + LOOK_AGAIN_S
+            self._revision = revision
+        if is_time:
+            self._look_again_s = now_s + LOOK_AGAIN_S
         if self.incomplete:
             raise MeshUnavailable(f"{self.incomplete} objects lack a part that no reachable member has")
 
     # objects
 
-    def _rows(self) -> list[tuple[ObjectRow, Envelope]]:
-        """Returns the rows to show; of those being deleted, only the kinds whose finalizers wait for something."""
-        rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
-        shown = (row for row in rows if not row.deleting or row.kind in (KINDS["GitSource"], KINDS[CLAIM]))
-        return [(row, envelope) for row in shown if (envelope := envelope_of(row)) is not None]
+    def _row_changed(self, key: Key) -> None:
+        if key[0] in _KIND_NAMES:
+            self._due[key] = None
+        if key[0] == KINDS["Namespace"]:
+            self._setting = -1
 
-    def _shown(self) -> list[int]:
-        """Returns how many objects of each kind there are."""
-        return [self._store.count(kind) for kind in ANCHORED_KINDS]
+    def _stored_changed(self, event: WatchEvent) -> None:
+        """Other parts of the node store and delete objects too, ahead of the reader."""
+        kind, metadata = event.object["kind"], event.object["metadata"]
+        if kind == "Namespace":
+            self._lives_as_of = -1
+        if event.type != "MODIFIED":
+            name = (metadata.get("namespace", ""), metadata["name"])
+            key = (KINDS[kind], object_id(name[1], "") if kind == "Namespace" else object_id(*name))
+            self._due[key] = None
+            if event.type == "ADDED":
+                self._stored[key] = name
+            else:
+                self._stored.pop(key, None)
+
+    def _add_dependents(self, *, is_time: bool) -> None:
+        """Makes those objects due whose :meth:`_version` can have changed while their rows have not."""
+        setting, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
+        lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0)
+        kinds = ("Namespace", CLAIM) if is_time or setting != self._setting else ()
+        for kind in ANCHORED_KINDS if lent_as_of != self._lent_as_of else kinds:
+            self._due |= {(row.kind, row.object_id): None for row in self._projection.objects(KINDS[kind])}
+        self._setting, self._lent_as_of = setting, lent_as_of
+
+    def _to_show(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
+        """Returns a row if it is to be shown; of those being deleted, only the kinds whose finalizers wait for something."""
+        row = self._projection.object(*key)
+        if row is None or (row.deleting and row.kind not in (KINDS["GitSource"], KINDS[CLAIM])):
+            return None
+        return (row, envelope) if (envelope := envelope_of(row)) is not None else None
 
     def _forget_earlier_lives(self) -> None:
         """Removes what was opened in a namespace whose name is another's now. It cannot wait: the new owner may read at once."""
-        if self._lives_as_of != self._projection.revision:
-            self._lives_as_of = self._projection.revision
+        if self._lives_as_of != (revision := self._projection.revision_of(LIVES)):
+            self._lives_as_of = revision
             for metadata in (one["metadata"] for one in self._store.list("Namespace")):
                 if metadata.get("generation", 0) < self._projection.life(object_id(metadata["name"], "")).generation:
                     self._forget_namespace(metadata["name"])
@@ -152,26 +199,42 @@ class ChainReader:
 
     def _remove_foreign(self) -> None:
         """Removes objects that the chain does not have (any more)."""
-        rows = self._rows()
-        names = {(envelope.kind, *_key(envelope)) for _, envelope in rows}
-        for kind in ANCHORED_KINDS:
-            for obj in self._store.list(kind):
-                key = (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
-                if (kind, *key) not in names:
-                    self._store.delete(kind, *key)
-                    if kind == "Workload":
-                        revisions.forget(self._store, *key)
-                    elif kind == "Namespace":
-                        self._forget_namespace(key[1])
-        for digest in self._projection.annexes.keys() - {envelope.annex for _, envelope in rows}:
-            del self._projection.annexes[digest]
-        known = {row.object_id for row, _ in rows}
-        self._done = {of: done for of, done in self._done.items() if of in known}
+        for key in [*self._due]:
+            found, kind = self._to_show(key), _KIND_NAMES[key[0]]
+            self._note_annex(key, found[1].annex if found else b"")
+            if found is not None:
+                continue
+            if (name := self._stored.get(key)) is not None:
+                self._store.delete(kind, *name)
+                if kind == "Workload":
+                    revisions.forget(self._store, *name)
+                elif kind == "Namespace":
+                    self._forget_namespace(name[1])
+            self._done.pop(key, None)
+            del self._due[key]
+
+    def _note_annex(self, key: Key, digest: bytes) -> None:
+        """Notes which annex an object names now (empty for none), and forgets one that no object names any more."""
+        before = self._annex_of.pop(key, None)
+        if digest:
+            self._annex_of[key] = digest
+            self._annex_uses[digest] += 1
+        if before is not None:
+            self._annex_uses[before] -= 1
+            if not self._annex_uses[before]:
+                del self._annex_uses[before]
+                self._projection.annexes.pop(before, None)
 
     async def _sync_objects(self) -> None:
         """Fetches and shows objects, those never tried first: what cannot be had now is asked for after them."""
-        todo = [(row, envelope) for row, envelope in self._rows() if not self._is_done(row, envelope)]
-        todo.sort(key=lambda one: one[0].object_id in self._done)
+        todo = []
+        for row, envelope in filter(None, map(self._to_show, [*self._due])):
+            self._note_annex((row.kind, row.object_id), envelope.annex)
+            if self._is_done(row, envelope):
+                del self._due[row.kind, row.object_id]
+            else:
+                todo.append((row, envelope))
+        todo.sort(key=lambda one: ((one[0].kind, one[0].object_id) in self._done, ANCHORED_KINDS.index(one[1].kind)))
         self.incomplete = 0
         for first in range(0, len(todo), FETCHES_AT_ONCE):
             chunk = todo[first : first + FETCHES_AT_ONCE]
@@ -182,7 +245,7 @@ class ChainReader:
 
     def _is_done(self, row: ObjectRow, envelope: Envelope) -> bool:
         live = self._store.find(envelope.kind, *_key(envelope))
-        return live is not None and self._done.get(row.object_id) == (self._version(row, envelope), True)
+        return live is not None and self._done.get((row.kind, row.object_id)) == (self._version(row, envelope), True)
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """What is shown of an object changes with this, and not otherwise."""
@@ -240,7 +303,9 @@ class ChainReader:
             revisions.keep(self._store, obj)
         elif envelope.kind == "Workload" and parts.complete:  # a right to read it has ended: for what it was before, too
             revisions.forget(self._store, *_key(envelope))
-        self._done[row.object_id] = (self._version(row, envelope), parts.complete)
+        self._done[row.kind, row.object_id] = (self._version(row, envelope), parts.complete)
+        if parts.complete:
+            self._due.pop((row.kind, row.object_id), None)
         self.incomplete += not parts.complete
 
     def _date(self, obj: Obj, live: Obj | None, kind: int, id: bytes) -> None:
@@ -250,8 +315,16 @@ class ChainReader:
 
     # nodes
 
+    def _node_changed(self, event: WatchEvent) -> None:
+        """A Node that another part has written is made again: the registry has the last word."""
+        self._nodes.pop(event.object["metadata"]["name"], None)
+        self._nodes_as_of = ()
+
     def _sync_nodes(self) -> None:
-        members = {member.peer: member for member in self._mesh.members()}
+        seen = self._mesh.members()
+        if (as_of := (self._projection.nodes(), seen)) == self._nodes_as_of:
+            return
+        members = {member.peer: member for member in seen}
         rows = {row.name: row for row in self._projection.nodes() if row.proven and row.name}
         for name, row in rows.items():
             made_of = (row, members.get(row.peer))
@@ -264,6 +337,7 @@ class ChainReader:
         for obj in self._store.list("Node"):
             if obj["metadata"]["name"] not in rows:
                 self._store.delete("Node", "", obj["metadata"]["name"])
+        self._nodes_as_of = as_of
 
     # what the cluster has agreed on
 

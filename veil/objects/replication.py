@@ -5,6 +5,7 @@ while there are not enough members for them, the workload's condition ``UnderRep
 """
 
 from collections.abc import Iterable
+from functools import cache
 from typing import Any
 
 from veil.homes.acting import ActingHome
@@ -50,15 +51,17 @@ class Replication:
         epochs = [one.epoch for one in self._projection.epochs()]
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
         mine: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
+        acting = cache(self._acting.among)
         for row in rows:
             envelope = envelope_of(row)
             homes = self._projection.namespace(row.object_id[:16]).homes
-            if envelope is not None and self._acting.among(homes) == self._mesh.peer_id:
+            if envelope is not None and acting(homes) == self._mesh.peer_id:
                 mine.append((envelope, homes, self._digests(row, envelope, epochs)))
         wanted = {digest for _, _, digests in mine for digest in digests}
         await self._copies.learn(wanted)
+        lacking = self._copies.lacking(wanted)
         for envelope, homes, digests in mine:
-            complete = await self._copies.complete(digests, homes)
+            complete = lacking.isdisjoint(digests) or await self._copies.complete(digests, homes)
             if envelope.kind == "Workload":
                 self._show(envelope, complete)
         self._copies.forget(but=wanted)

@@ -29,7 +29,7 @@ def keep(store: ObjectStore, workload: Obj) -> None:
             "spec": {"revision": generation, "workload": {**workload, "metadata": shown, "status": {}}},
         }
     )
-    mine = [one for one in store.list(KIND, namespace) if one["metadata"]["labels"][LABEL_WORKLOAD] == metadata["name"]]
+    mine = store.grouped(KIND, _workload_of).of((namespace, metadata["name"]))
     mine.sort(key=lambda one: int(one["spec"]["revision"]))
     for one in mine:
         if one["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
@@ -40,6 +40,9 @@ def keep(store: ObjectStore, workload: Obj) -> None:
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
     """Deletes the Revisions of a Workload that is gone."""
-    for one in store.list(KIND, namespace):
-        if one["metadata"]["labels"][LABEL_WORKLOAD] == name:
-            store.delete(KIND, namespace, one["metadata"]["name"])
+    for one in store.grouped(KIND, _workload_of).of((namespace, name)):
+        store.delete(KIND, namespace, one["metadata"]["name"])
+
+
+def _workload_of(revision: Obj) -> tuple[str, str]:
+    return revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD]
