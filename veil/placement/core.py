@@ -7,7 +7,6 @@ in virtual time, with every message lost, repeated or reordered at will.
 
 import logging
 from collections.abc import Callable, Iterable
-from functools import lru_cache
 
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.fhe.pads.batch import Made
@@ -22,7 +21,7 @@ from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.waiting.room import RoomNews
 from veil.placement.effects import PENDING, Effects, ReplicaGone, Show
 from veil.placement.local import Local
-from veil.placement.log.leaves import PROOFS_REMEMBERED, key_of
+from veil.placement.log.leaves import key_of
 from veil.placement.messages import COVER_ROUND, open_any, open_passed
 from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
 from veil.placement.probes import PeerProbes
@@ -34,7 +33,7 @@ from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.offered import WaitingOffers
 from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
-from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
+from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
 from veil.wire.placement import groups, holders, marks, rounds, silence, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
@@ -42,12 +41,6 @@ from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, Ren
 from veil.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
-
-
-@lru_cache(maxsize=PROOFS_REMEMBERED)
-def _renewal_in(signed: Signed, cluster: ClusterId, sender: PeerId) -> Renew:
-    """Verifies a renewal once: most renewals say the same again."""
-    return open_signed(signed, cluster, Renew, by=sender)
 
 
 def _has_ended(status: InstanceStatus) -> bool:
@@ -225,9 +218,10 @@ class Core:
                 return self._dispatch(signer, message, signed)
 
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
-        """Answers several Renew messages, with one look at what follows from them. Raises SignatureInvalid or WireInvalid."""
-        replies = [self._renewed(sender, _renewal_in(signed, self.local.cluster, sender)) for signed in renewals]
-        return replies, self._shown(self.coordinator.tick())
+        """Answers several Renew messages, with one look at what follows from any news. Raises SignatureInvalid, WireInvalid."""
+        repeats = self.leases.repeats
+        replies = [self._renewed(sender, self.leases.opened(sender, signed)) for signed in renewals]
+        return replies, [] if self.leases.repeats - repeats == len(replies) else self._shown(self.coordinator.tick())
 
     def receive_renewal(self, sender: PeerId, payload: bytes) -> tuple[RenewReply, Effects]:
         """Answers one Renew, as nodes of earlier versions send it. Raises SignatureInvalid or WireInvalid."""
@@ -258,7 +252,7 @@ class Core:
     def on_holdings(self, sender: PeerId, answer: HoldingsAnswer) -> Effects:
         """Takes all that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
         for signed in answer.renewals:
-            self._renewed(sender, _renewal_in(signed, self.local.cluster, sender))
+            self._renewed(sender, self.leases.opened(sender, signed))
         self.coordinator.shards.heard_all_of(sender, answer.shards)
         return self._shown(self.coordinator.tick())
 

@@ -21,6 +21,7 @@ from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 from veil.types import Digest, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
+from veil.wire.signed import Signed, open_signed
 
 
 @dataclass(slots=True)
@@ -35,6 +36,8 @@ class Lease:
     """True if the holder wants to be rid of the replica."""
     hindrance: str = ""
     """Says why no other node has taken over what is moving."""
+    said: Renew | None = None
+    """The holder's last renewal. Its proof was checked."""
 
     @property
     def peer(self) -> PeerId:
@@ -60,8 +63,14 @@ class LeaseTable:
         self.given_up: dict[ReplicaKey, Digest] = {}
         """The leaves of the last holders that have fallen silent. They may run on: only an append tells them that others have the
         replicas."""
-        self._heard_by_s = float("-inf")
-        """No lease here was heard before then, so that none can be over for another lease."""
+        self._late: list[ReplicaKey] = []
+        self._late_until_s = float("-inf")
+        """Until then no other leases than those of ``_late`` can be over."""
+        self._signed: dict[ReplicaKey, Signed] = {}
+        self._opened: dict[Signed, Renew] = {}
+        """The last renewal of each lease: most renewals say the same again."""
+        self.repeats = 0
+        """How many renewals have only made a lease last longer."""
         self.knows_for: Callable[[Shard, PeerId], bool] = lambda shard, peer: False
         """True if this node, which does not act, can inform one that acts and has only just begun (:class:`Shards`)."""
 
@@ -72,6 +81,25 @@ class LeaseTable:
         return dict(self._leases)
 
     # what is heard
+
+    def opened(self, sender: PeerId, signed: Signed) -> Renew:
+        """Returns the renewal in ``signed``, and verifies a holder's only once. Raises SignatureInvalid or WireInvalid."""
+        if signed.signer == sender and (known := self._opened.get(signed)) is not None:
+            return known
+        renew = open_signed(signed, self.local.cluster, Renew, by=sender)
+        lease = self._leases.get(key := key_of(renew.bound.leaf))
+        if lease is not None and lease.peer == sender:
+            self._forget_signed(key)
+            self._signed[key], self._opened[signed] = signed, renew
+        return renew
+
+    def _forget_signed(self, key: ReplicaKey) -> None:
+        if (signed := self._signed.pop(key, None)) is not None:
+            del self._opened[signed]
+
+    def _is_bound(self, known: Lease | None, bound: AnyBound) -> bool:
+        """True if the leaf counts now. The hashes and signatures of a lease's proof are checked only once."""
+        return is_bound(self.local, bound, sound=known is not None and known.said is not None and known.said.bound == bound)
 
     def begin(self, bound: AnyBound) -> None:
         """Begins the lease of a leaf that this node appended, or signed with another coordinator.
@@ -104,6 +132,7 @@ class LeaseTable:
     def _drop(self, key: ReplicaKey) -> bool:
         """Ends a lease; True if no node holds the replica any more. An earlier holder that is still there has it again."""
         del self._leases[key]
+        self._forget_signed(key)
         others = self._earlier.get(key)
         if not others:
             return True
@@ -118,12 +147,12 @@ class LeaseTable:
         False when it changes nothing: forged, a leaf that does not count as seen here, or of an earlier holder.
         """
         bound, key = renew.bound, key_of(renew.bound.leaf)
-        if bound.leaf.peer != sender or not is_bound(self.local, bound):
-            return False
         known, stopped = self._leases.get(key), renew.status.reason == reasons.STOPPED
+        if bound.leaf.peer != sender or not self._is_bound(known, bound):
+            return False
         same = known if known is not None and known.bound.leaf == bound.leaf else None
         surest = self._surer(same.bound, bound) if same is not None else bound
-        lease = Lease(surest, self.local.now(), True, renew.status, renew.moving)
+        lease = Lease(surest, self.local.now(), True, renew.status, renew.moving, said=renew)
         if self._is_outranked(known, bound):
             if stopped:
                 self._forget_earlier(key, sender)
@@ -134,6 +163,7 @@ class LeaseTable:
             return known is None or self._drop(key)
         if same is not None:
             lease.hindrance = same.hindrance
+            self.repeats += same.said == renew
         self._put(key, lease)
         return True
 
@@ -168,7 +198,7 @@ class LeaseTable:
             return RenewReply(keep=runs_on, reason="" if runs_on else reasons.SUPERSEDED)
         shard, holder = Shard(renew.bound.shard), PeerId(renew.bound.leaf.peer)
         informed = informed or self.knows_for(shard, holder)
-        if not is_bound(self.local, renew.bound):
+        if not self._is_bound(known, renew.bound):
             return RenewReply(keep=True)
         if not acting:
             return RenewReply(keep=True, informed=informed and key not in self._earlier)
@@ -245,17 +275,23 @@ class LeaseTable:
 
         They are dropped.
         """
-        if self.local.now() - self._heard_by_s < self.local.settings.lease_s:
-            return []
-        for key, others in list(self._earlier.items()):
-            for peer, lease in [(peer, lease) for peer, lease in others.items() if self._is_over(lease)]:
+        late = self._late_keys()
+        for key in late:
+            for peer, lease in [(peer, lease) for peer, lease in self._earlier.get(key, {}).items() if self._is_over(lease)]:
                 self._forget_earlier(key, peer)
                 self.given_up[key] = hash_of(lease.bound.leaf)
-        over = [key for key, lease in self._leases.items() if self._is_over(lease)]
+        over = [key for key in late if key in self._leases and self._is_over(self._leases[key])]
         self.given_up |= {key: hash_of(self._leases[key].bound.leaf) for key in over}
-        gone = [key for key in over if self._drop(key)]
-        self._heard_by_s = min((lease.heard_s for lease in self._everybody()), default=self.local.now())
-        return gone
+        return [key for key in over if self._drop(key)]
+
+    def _late_keys(self) -> list[ReplicaKey]:
+        """Returns all replicas whose leases can be over. Each tick asks, and only two in a lease's time look at all leases."""
+        now, half_s = self.local.now(), self.local.settings.lease_s / 2
+        if now >= self._late_until_s:
+            silent = {key for key, others in self._earlier.items() if any(now - one.heard_s >= half_s for one in others.values())}
+            self._late = [key for key, lease in self._leases.items() if now - lease.heard_s >= half_s or key in silent]
+            self._late_until_s = now + half_s
+        return self._late
 
     def _everybody(self) -> list[Lease]:
         """Returns all leases, also those of earlier holders."""

@@ -25,11 +25,15 @@ Half of it is for everything to be appended together, the other half for a chain
 """
 
 
-def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:
-    """True if the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
+def is_bound(local: Local, bound: AnyBound, *, final: bool = False, sound: bool = False) -> bool:
+    """True if the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys.
+
+    ``sound``: the caller has checked the hashes and signatures of this very proof before. No view changes what they come to.
+    """
     if isinstance(bound, Bound):
-        return leaf_is_appended(local, bound, final=final) and _may_stand(local, bound)
-    return (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
+        return leaf_is_appended(local, bound, final=final, sound=sound) and _may_stand(local, bound)
+    is_in_force = (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0
+    return is_in_force and is_signed(local, bound, sound=sound)
 
 
 def _may_stand(local: Local, bound: Bound) -> bool:
@@ -45,7 +49,7 @@ def _may_stand(local: Local, bound: Bound) -> bool:
     if found is None or found.generation != bound.leaf.generation or appended is None:
         return True
     admitted = organisations_for(view, found.envelope, before=0 if view.policy().has_channel else appended.block)
-    return not admitted or is_among(next((row for row in view.nodes() if row.peer == bound.leaf.peer), None), admitted)
+    return not admitted or is_among(view.nodes().by_peer.get(PeerId(bound.leaf.peer)), admitted)
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
@@ -73,13 +77,13 @@ def _terms(local: Local, signed: Countersigned) -> int:
     return SIGNED_TERMS if local.view.term_members(signed.term) else 1
 
 
-def is_signed(local: Local, signed: Countersigned) -> bool:
-    """True if two of the shard's coordinators in that term have signed it, however long ago."""
+def is_signed(local: Local, signed: Countersigned, *, sound: bool = False) -> bool:
+    """True if two of the shard's coordinators in that term have signed it, however long ago. ``sound``: see :func:`is_bound`."""
     shard, term = Shard(signed.shard), Term(signed.term)
     return (
         shard == shard_of(ObjectId(signed.leaf.object_id))
         and all(local.ranking.has_coordinated(PeerId(signer), shard, term) for signer in signed.signers)
-        and _is_sound(signed, local.cluster)
+        and (sound or _is_sound(signed, local.cluster))
     )
 
 

@@ -41,10 +41,13 @@ def proves(bound: Bound) -> bool:
     return is_in(hash_of(bound.leaf), bound.proof, bound.root)
 
 
-def leaf_is_appended(local: Local, bound: Bound, *, final: bool = False) -> bool:
-    """True if this node's own view of the log has the leaf in an append that counts (``final``: deep enough to act on)."""
+def leaf_is_appended(local: Local, bound: Bound, *, final: bool = False, sound: bool = False) -> bool:
+    """True if this node's own view of the log has the leaf in an append that counts (``final``: deep enough to act on).
+
+    ``sound``: the caller knows that :func:`proves` is true.
+    """
     row = local.view.log_at(bound.shard, bound.sequence)
-    if row is None or row.root != bound.root or not proves(bound):
+    if row is None or row.root != bound.root or not (sound or proves(bound)):
         return False
     if final and row.block > local.view.finality(local.view.policy().finality or local.settings.finality):
         return False

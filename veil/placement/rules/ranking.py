@@ -11,7 +11,7 @@ from functools import lru_cache
 
 from veil.placement.ports import ClusterView
 from veil.placement.settings import COORDINATORS
-from veil.store.rows import LogRow, NodeRow
+from veil.store.rows import LogRow
 from veil.types import SHARDS, ClusterId, ObjectId, PeerId, Shard, Term
 
 ACTIVE = "Active"
@@ -34,11 +34,14 @@ def order(shard: Shard, term: Term, members: tuple[PeerId, ...], seed: bytes) ->
 
 
 class Ranking:
-    """Computes the ranks as ``view`` shows them now. Nothing is remembered: a reorg of a term's last block changes them."""
+    """Computes the ranks as ``view`` shows them now: a reorg of a term's last block changes them."""
 
     def __init__(self, view: ClusterView, cluster: ClusterId) -> None:
         self._view = view
         self._cluster = cluster
+        self._coordinators: dict[tuple[Shard, Term], tuple[tuple[PeerId, ...], bytes, tuple[PeerId, ...]]] = {}
+        """The members, the seed, and the coordinators that follow from them. Each renewal asks, and :func:`order` has to hash all
+        members to find its answer."""
 
     def term(self) -> Term:
         """Returns the term of the newest block here."""
@@ -48,12 +51,18 @@ class Ranking:
         """Returns all of the term's members, coordinator first."""
         members = self._view.term_members(term)
         if not members:
-            return order(shard, term, tuple(row.peer for row in self._active()), self._cluster)
+            return order(shard, term, self._active(), self._cluster)
         return order(shard, term, members, self._view.term_seed(term))
 
     def coordinators(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
         """Returns the nodes whose messages and appends count, in the order in which they act."""
-        return self.ranks(shard, term)[:COORDINATORS]
+        members, seed = self._view.term_members(term), self._view.term_seed(term)
+        known = self._coordinators.get((shard, term))
+        if known is None or not members or known[0] is not members or known[1] != seed:
+            if len(self._coordinators) >= REMEMBERED:
+                self._coordinators.clear()
+            known = self._coordinators[shard, term] = (members, seed, self.ranks(shard, term)[:COORDINATORS])
+        return known[2]
 
     def may_coordinate(self, peer: PeerId, shard: Shard, term: Term) -> bool:
         """True if ``peer`` may open rounds of ``shard`` in ``term``, which is this node's own or one beside it."""
@@ -67,7 +76,7 @@ class Ranking:
         if term > self.term():
             return False
         if not self._view.term_members(term):
-            return any(node.peer == peer and node.proven for node in self._view.nodes())
+            return (node := self._view.nodes().by_peer.get(peer)) is not None and node.proven
         return peer in self.coordinators(shard, term)
 
     def is_coordinator_of(self, peer: PeerId, object_id: ObjectId) -> bool:
@@ -76,9 +85,10 @@ class Ranking:
 
     def counts(self, row: LogRow) -> bool:
         """True if an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
-        peers = self.coordinators(Shard(row.shard), row.term) if self._view.term_members(row.term) else None
-        nodes = [node for node in self._view.nodes() if node.proven and (peers is None or node.peer in peers)]
-        return any(node.is_of(row.sender, row.block) for node in nodes)
+        known = self._view.nodes().by_peer
+        peers = self.coordinators(Shard(row.shard), row.term) if self._view.term_members(row.term) else known
+        return any((node := known.get(peer)) is not None and node.proven and node.is_of(row.sender, row.block) for peer in peers)
 
-    def _active(self) -> list[NodeRow]:
-        return [row for row in self._view.nodes() if row.proven and row.status == ACTIVE]
+    def _active(self) -> tuple[PeerId, ...]:
+        rows = self._view.nodes()
+        return rows.derived(ACTIVE, lambda: tuple(row.peer for row in rows if row.proven and row.status == ACTIVE))
