@@ -76,6 +76,7 @@ class Duties:
             once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
             Periodic(Duty.AGENT, self._sync_agent, GLANCE_S),
             Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
+            once_caught_up(Duty.FOREIGN, self._drop_foreign, RESYNC_S, rest_s=STATUS_REST_S),
             Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),
             once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
@@ -179,12 +180,13 @@ class Duties:
         self._parts.work.hosting.agent.set_desired(desired, ended, grace=grace)
 
     async def _sync_placement(self) -> None:
-        state, placement = self._parts.state, self._parts.work.placement
-        coordinates = placement.coordinates
-        if state.follower.caught_up:
-            drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
-            state.reports.drop_unheard(coordinates, state.viewpoint.is_home)
-        placement.set_wanted(wanted_replicas(state.store, coordinates), ending_replicas(state.store, coordinates))
+        store, placement = self._parts.state.store, self._parts.work.placement
+        placement.set_wanted(wanted_replicas(store, placement.coordinates), ending_replicas(store, placement.coordinates))
+
+    async def _drop_foreign(self) -> None:
+        state, coordinates = self._parts.state, self._parts.work.placement.coordinates
+        drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
+        state.reports.drop_unheard(coordinates, state.viewpoint.is_home)
 
     async def _sync_services(self) -> None:
         traffic = self._parts.traffic

@@ -121,7 +121,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
 
     def coordination_changed() -> None:
         parts.listeners.api.reset_watches()
-        wake(Duty.PLACEMENT)
+        wake(Duty.PLACEMENT, Duty.FOREIGN)
 
     parts.state.projection.subscribe(channel.look)
     wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake, duties.table)

@@ -73,6 +73,8 @@ def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
     yield Duty.STATUS
     if before is None or event.type == "DELETED" or before["spec"] != after["spec"] or _ends(before) or _ends(after):
         yield Duty.PLACEMENT
+    if event.type != "DELETED" and _ends(after) and not (before is not None and _ends(before)):
+        yield Duty.FOREIGN
     workload = store.find("Workload", after["metadata"]["namespace"], after["spec"]["workload"])
     if workload is not None and Duty.DATA in _records_of(workload):
         yield Duty.DATA

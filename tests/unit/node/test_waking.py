@@ -40,7 +40,7 @@ def test_placement_is_woken_when_an_instance_comes_ends_or_goes_and_not_by_its_s
     ending = an_instance() | {"metadata": an_instance()["metadata"] | {"deletionTimestamp": "2026-01-01T00:00:00Z"}}
     assert woken_by(world, lambda: world.store.put(an_instance(phase="Pending"))) == both
     assert woken_by(world, lambda: world.store.put(an_instance())) == {Duty.STATUS}
-    assert woken_by(world, lambda: world.store.put(ending)) == both
+    assert woken_by(world, lambda: world.store.put(ending)) == {*both, Duty.FOREIGN}
     assert woken_by(world, lambda: world.store.put(an_instance())) == both
     assert woken_by(world, lambda: world.store.delete("Instance", "default", "hello-1-0")) == both
 

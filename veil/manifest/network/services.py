@@ -55,10 +55,10 @@ def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
     """Returns all names of one namespace, in their order."""
     known = {str(one["metadata"]["name"]): one for one in workloads if not template_of(one).get("hostNetwork")}
     found = {name: _own(name, one) for name, one in known.items() if _is_reached(one)}
-    labels: dict[str, Mapping[str, str]] = {}
+    having: dict[tuple[str, str], set[str]] = {}
     for service in services:
-        labels = labels or {name: labels_of(workload) for name, workload in known.items()}
-        one = _selected(service, known, labels)
+        having = having or _by_label(known)
+        one = _selected(service, known, having)
         if one.ports or one.udp_ports or not (service.get("spec") or {}).get("ports"):
             found[one.name] = one
     return [found[name] for name in sorted(found)]
@@ -93,10 +93,21 @@ def _called(workload: Obj) -> tuple[PortCalled, ...]:
     )
 
 
-def _selected(service: Obj, workloads: Mapping[str, Obj], labels: Mapping[str, Mapping[str, str]]) -> Listed:
+def _by_label(workloads: Mapping[str, Obj]) -> dict[tuple[str, str], set[str]]:
+    """Returns the workloads whose pods have each label. Writers choose what a template holds, and only texts are labels."""
+    having: dict[tuple[str, str], set[str]] = {}
+    for name, workload in workloads.items():
+        for key, value in labels_of(workload).items():
+            if isinstance(value, str):
+                having.setdefault((key, value), set()).add(name)
+    return having
+
+
+def _selected(service: Obj, workloads: Mapping[str, Obj], having: Mapping[tuple[str, str], set[str]]) -> Listed:
     spec = service.get("spec") or {}
     selector, given = spec.get("selector") or {}, spec.get("ports") or ()
-    selected = [name for name in sorted(workloads) if selector and selector.items() <= labels[name].items()]
+    each = sorted((having.get(label, set()) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
+    selected = sorted(set.intersection(*each)) if each else []
     called = [PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in given if port.get("name")]
     wanted = {protocol: [port for port in given if port.get("protocol", "TCP") == protocol] for protocol in _PROTOCOLS}
     if spec.get("clusterIP") == "None":

@@ -18,12 +18,13 @@ from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, kept_out
 from veil.placement.ports import WantedReplica
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.fencing import Permit
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Generation, ObjectId, ReplicaKey
+from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
 
@@ -38,6 +39,11 @@ def object_of(obj: dict[str, Any]) -> ObjectId:
     return object_id(metadata.get("namespace", ""), name)
 
 
+def instances_of(store: ObjectStore, workload: ObjectId) -> list[Obj]:
+    """Returns a Workload's Instances, by name."""
+    return store.grouped("Instance", object_of).of(workload)
+
+
 def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
     """Returns every replica with an Instance object here, of the shards coordinated here, but for those that end."""
     return [one for one, ends in _replicas(store, coordinates) if not ends]
@@ -49,12 +55,16 @@ def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[Replic
 
 
 def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[WantedReplica, bool]]:
-    for instance in store.list("Instance"):
+    shards = store.grouped("Instance", _shard_of)
+    coordinated = (one for shard, sample in shards.samples() if coordinates(object_of(sample)) for one in shards.of(shard))
+    for instance in sorted(coordinated, key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"])):
         of, spec, metadata = object_of(instance), instance["spec"], instance["metadata"]
-        if coordinates(of):
-            generation = Generation(spec["generation"])
-            replica = WantedReplica(of, generation, int(spec["replica"]), metadata["namespace"], metadata["name"])
-            yield replica, "deletionTimestamp" in metadata
+        replica = WantedReplica(of, Generation(spec["generation"]), int(spec["replica"]), metadata["namespace"], metadata["name"])
+        yield replica, "deletionTimestamp" in metadata
+
+
+def _shard_of(instance: Obj) -> Shard:
+    return shard_of(object_of(instance))
 
 
 def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
@@ -62,6 +72,7 @@ def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home
 
     Whether one is to end is that node's affair, too.
     """
+    is_home = cache(is_home)
     for instance in store.list("Instance"):
         of, metadata = object_of(instance), instance["metadata"]
         if not coordinates(of) and not is_home(of):

@@ -8,13 +8,16 @@ hears, so silence is not taken for the last word: after a lease nothing is calle
 """
 
 import logging
-from collections.abc import Callable
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.node.instances.events import USUAL, InstanceEvents
+from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import new_instance, settles_s
@@ -22,7 +25,7 @@ from veil.rollout.lives import changed, heard
 from veil.rollout.names import instance_name
 from veil.rollout.status import withheld_status, workload_status
 from veil.store.envelopes import envelope_of
-from veil.store.objects import ObjectStore
+from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Clock, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
@@ -35,6 +38,11 @@ log = logging.getLogger(__name__)
 
 SILENT_RENEWALS = 3
 """A replica that is not asked for may miss so many renewals before it is left out: while it ends, its winner says so."""
+
+SHOWS_S = 5.0
+"""How often the node asks for every workload whether it shows its Instances: no event reports a change of that."""
+
+Said = tuple[InstanceStatus, AnyBound | None]
 
 LOST = "its node has not reported for a whole lease; if the node is gone, the replica is placed again"
 
@@ -59,12 +67,21 @@ class InstanceReports:
         self._lease_s = settings.lease_s
         self._silent_s = SILENT_RENEWALS * settings.renew_s
         self._heard_s: dict[tuple[str, str], float] = {}
-        self._said: dict[ObjectId, dict[tuple[int, int], tuple[InstanceStatus, AnyBound | None]]] = {}
+        self._said: dict[ObjectId, dict[tuple[int, int], Said]] = {}
+        self._held: dict[PeerId, Counter[ObjectId]] = {}
+        """How many replicas of each workload each node holds, by ``_said``."""
+        self._subscribers: list[Callable[[ObjectId], None]] = []
         self._words: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
         self._computed: dict[tuple[str, str], list[str]] = {}
-        """Holds the versions of each workload and its Instances when its status was last computed, whether they are shown, and
-        how many had been ready for long enough."""
+        """Holds for each workload's last status whether its Instances were shown, how many had been ready for long enough, and
+        the versions of the workload and its Instances."""
+        self._due = {_key(one) for one in store.list("Workload")}
+        """The workloads whose status may have changed."""
+        self._due_namespaces: set[str] = set()
+        self._shows_asked_s = -math.inf
+        for kind in ("Namespace", "Workload", "Instance"):
+            store.subscribe(kind, self._changed)
         self.is_writing_status = False
         """True while a workload's status is stored: that change is no reason to compute it again."""
         self.events = InstanceEvents(store, clock)
@@ -92,9 +109,34 @@ class InstanceReports:
         with self._store.batch(hurried=False):
             shown = self._store.put({**live, "status": self._status(in_full, bound, before)})
             self.events.changed(shown, before, shown["status"])
-        self._said.setdefault(of, {})[spec["generation"], spec["replica"]] = (status, bound)
+        self._note(of, (spec["generation"], spec["replica"]), (status, bound))
 
-    def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], tuple[InstanceStatus, AnyBound | None]]:
+    def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
+        """Notes what was said of a replica; None forgets it."""
+        replicas = self._said.setdefault(of, {})
+        before = replicas.pop(one, None)
+        if said is not None:
+            replicas[one] = said
+        elif not replicas:
+            del self._said[of]
+        for which, step in ((said, 1), (before, -1)):
+            if which is not None and which[1] is not None:
+                held = self._held.setdefault(PeerId(which[1].leaf.peer), Counter())
+                held[of] += step
+                if not held[of]:
+                    del held[of]
+        for callback in self._subscribers if said != before else ():
+            callback(of)
+
+    def subscribe(self, callback: Callable[[ObjectId], None]) -> None:
+        """Has ``callback`` (quick, raises nothing) called with a workload whenever something else is said of its replicas."""
+        self._subscribers.append(callback)
+
+    def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
+        """Returns the workloads of which ``peer`` holds a replica, as far as winners have said."""
+        return self._held.get(peer, ())
+
+    def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], Said]:
         """Returns what was last said of each replica that is shown, by generation and number."""
         said = self._said.get(wanted, {})
         return {one: (self._in_full(_replica(wanted, one), status), bound) for one, (status, bound) in said.items()}
@@ -126,7 +168,7 @@ class InstanceReports:
     def gone(self, wanted: ObjectId, generation: Generation, replica: int) -> None:
         """The replica's container is no more, and it is not wanted again."""
         self._words.pop(ReplicaKey(wanted, generation, replica), None)
-        self._said.get(wanted, {}).pop((generation, replica), None)
+        self._note(wanted, (generation, replica), None)
         live = self._find(wanted, generation, replica)
         if live is not None:
             self._store.delete("Instance", *_key(live))
@@ -136,21 +178,22 @@ class InstanceReports:
         was silent for a lease. ``hears``: whether winners renew here. What was shown before this node started has a few
         renewals to be heard in."""
         now_s, known = self._clock.monotonic_s(), {}
-        said, self._said = self._said, {}
+        unshown = {(of, one) for of, said in self._said.items() for one in said}
         for obj in self._store.list("Instance"):
-            of, key = object_id(obj["metadata"]["namespace"], obj["spec"]["workload"]), _key(obj)
+            of, key = object_of(obj), _key(obj)
             known[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
-            if (one := (obj["spec"]["generation"], obj["spec"]["replica"])) in said.get(of, {}):
-                self._said.setdefault(of, {})[one] = said[of][one]
+            unshown.discard((of, one := (obj["spec"]["generation"], obj["spec"]["replica"])))
             if coordinates(of):
                 continue
             silent_s = now_s - known[key]
             if silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]):
                 self._store.delete("Instance", *key)
-                self._said.get(of, {}).pop(one, None)
+                self._note(of, one, None)
             elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}):
                 lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
                 self._show(obj, of, lost, None)
+        for of, one in unshown:
+            self._note(of, one, None)
         self._heard_s = known
         self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
 
@@ -172,13 +215,8 @@ class InstanceReports:
         if found is not None:
             name = instance_name(found[1].name, generation, replica)
             return self._store.find("Instance", found[1].namespace, name)
-        for obj in self._store.list("Instance"):
-            spec = obj["spec"]
-            if (spec["generation"], spec["replica"]) == (generation, replica) and (
-                object_id(obj["metadata"]["namespace"], spec["workload"]) == wanted
-            ):
-                return obj
-        return None
+        shown = instances_of(self._store, wanted)
+        return next((obj for obj in shown if (obj["spec"]["generation"], obj["spec"]["replica"]) == (generation, replica)), None)
 
     def _create(self, wanted: ObjectId, generation: Generation, replica: int) -> Obj | None:
         found = self._workload(wanted)
@@ -187,22 +225,39 @@ class InstanceReports:
         workload = self._store.find("Workload", found[1].namespace, found[1].name)
         return None if workload is None else new_instance(workload, generation, replica)
 
+    def _changed(self, event: WatchEvent) -> None:
+        obj = event.object
+        if obj["kind"] == "Namespace":
+            self._due_namespaces.add(obj["metadata"]["name"])
+        elif obj["kind"] == "Instance":
+            self._due.add((obj["metadata"]["namespace"], obj["spec"]["workload"]))
+        elif not self.is_writing_status:
+            self._due.add(_key(obj))
+
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""
-        instances: dict[tuple[str, str], list[Obj]] = {}
-        for obj in self._store.list("Instance"):
-            key = (obj["metadata"]["namespace"], obj["spec"]["workload"])
-            instances.setdefault(key, []).append(obj)
-        now, before, self._computed = rfc3339(self._clock.now_s()), self._computed, {}
-        for workload in self._store.list("Workload"):
-            key = (workload["metadata"]["namespace"], workload["metadata"]["name"])
-            mine, shown = instances.get(key, []), self._shows(object_id(*key))
-            settled = sum(settles_s(workload, obj) <= self._clock.now_s() for obj in mine)
-            made_of, version = [str(shown), str(settled), *map(_version, mine)], _version(workload)
-            if before.get(key) != [version, *made_of]:
-                status = workload_status(workload, mine, now) if shown else withheld_status(workload, now)
-                version = _version(self._write_status(workload, status))
-            self._computed[key] = [version, *made_of]
+        if (now_s := self._clock.monotonic_s()) - self._shows_asked_s >= SHOWS_S:
+            self._shows_asked_s = now_s
+            self._due.update(key for key, made_of in self._computed.items() if made_of[0] != str(self._shows(object_id(*key))))
+        while self._due_namespaces:
+            self._due.update(map(_key, self._store.list("Workload", self._due_namespaces.pop())))
+        for key in sorted(self._due):
+            if (workload := self._store.find("Workload", *key)) is None:
+                self._computed.pop(key, None)
+            if workload is None or self._refresh(workload):
+                self._due.discard(key)
+
+    def _refresh(self, workload: Obj) -> bool:
+        """Recomputes one status if it may differ. Returns False while an Instance has yet to be ready for long enough."""
+        key, now_s = _key(workload), self._clock.now_s()
+        mine, shown = instances_of(self._store, object_id(*key)), self._shows(object_id(*key))
+        settled = sum(settles_s(workload, obj) <= now_s for obj in mine)
+        made_of, version = [str(shown), str(settled), *map(_version, mine)], _version(workload)
+        if self._computed.get(key) != [*made_of, version]:
+            status = workload_status(workload, mine, rfc3339(now_s)) if shown else withheld_status(workload, rfc3339(now_s))
+            version = _version(self._write_status(workload, status))
+        self._computed[key] = [*made_of, version]
+        return settled == len(mine)
 
     def _write_status(self, workload: Obj, status: Obj) -> Obj:
         self.is_writing_status = True

@@ -26,6 +26,7 @@ class Duty(StrEnum):
     KEY_EPOCH = "key epoch"
     AGENT = "instances to run"
     PLACEMENT = "instances to place"
+    FOREIGN = "instances of other coordinators"
     STATUS = "workload status"
     DEMANDS = "demand for the key epoch"
     COPIES = "copies of contents"

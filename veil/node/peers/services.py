@@ -7,9 +7,8 @@ namespace may ask, and is given a ticket with the answer. What was heard last ho
 
 import asyncio
 import logging
-import math
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from dataclasses import dataclass
 
 from msgspec import structs
 
@@ -18,14 +17,13 @@ from veil.access.table import Party
 from veil.errors import Forbidden, VeilError
 from veil.identity import peer_id_text
 from veil.manifest.ending import is_to_end
-from veil.manifest.network.network_policies import read_policies
 from veil.manifest.network.node_ports import OPENS
-from veil.manifest.network.service_faults import ServiceFault, fault_of
-from veil.manifest.network.services import Listed, listed, node_ports_of, opens_unlisted
+from veil.manifest.network.services import node_ports_of, opens_unlisted
 from veil.mesh.ports import PeerState
 from veil.node.instances import name_conditions
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
+from veil.node.peers.names import KnownNames
 from veil.node.peers.ranks import early_names
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.gateway_supervisor import NO_ENTRANCE
@@ -33,28 +31,16 @@ from veil.services.state import DIALS_OUT, Replica, Service, ServiceBackend, Spa
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore
-from veil.types import Obj, ObjectId, PeerId, rfc3339
+from veil.types import Obj, PeerId, rfc3339
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.network_policies import NamespacePolicies
 from veil.wire.objects import KINDS, object_id
-from veil.wire.peers.services import (
-    NAMED_MAX,
-    SERVICE_PORTS_MAX,
-    SERVICE_WORKLOADS_MAX,
-    SERVICES_MAX,
-    NamedService,
-    PortName,
-    ReadyReplica,
-    ServicesAnswer,
-    ServicesQuestion,
-    ServiceWorkload,
-    padded,
-)
+from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesQuestion
+from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
 SERVICES = "services/2"
-NOTHING = padded(ServicesAnswer(services=None, policies=None, ticket=None))
+NOTHING = PreparedAnswer(None, None).encoded(None)
 """The answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
@@ -66,34 +52,20 @@ TRIES_MAX = 30
 OPENED_S = 15.0
 """How long the process that serves Instances has to open a port, before it is said to be taken."""
 
-LISTED_S = 2.0
-"""How old the list of names may be that a home node gives; who is ready is always of now."""
-
 
 @dataclass(frozen=True, slots=True)
 class _Heard:
     """Holds what a home node last answered about one namespace."""
 
     digest: bytes
-    answer: ServicesAnswer
-    policies: bytes = b""
+    services: tuple[NamedService, ...]
+    ticket: Signed | None
+    policies: bytes
     """NamespacePolicies; empty for none."""
 
     @classmethod
-    def of(cls, answer: ServicesAnswer, digest: bytes = b"") -> "_Heard":
-        return cls(digest, answer, encode(answer.policies) if answer.policies is not None else b"")
-
-
-@dataclass(frozen=True, slots=True)
-class _Written:
-    """Holds what there is in a namespace, by its objects."""
-
-    at_s: float = -math.inf
-    name: str = ""
-    services: Mapping[str, Listed] = field(default_factory=dict)
-    faults: Mapping[str, ServiceFault | None] = field(default_factory=dict)
-    """Of Services."""
-    policies: NamespacePolicies | None = None
+    def of(cls, answer: ServicesAnswer | PreparedAnswer, ticket: Signed | None, digest: bytes = b"") -> "_Heard":
+        return cls(digest, answer.services or (), ticket, encode(answer.policies) if answer.policies is not None else b"")
 
 
 class ServiceDirectory:
@@ -117,14 +89,13 @@ class ServiceDirectory:
         self._mesh = member.mesh
         self._projection = member.projection
         self._store = store
-        self._reports = reports
+        self._names = KnownNames(store, member.projection, reports, member.clock)
         self._clock = member.clock
         self._carrier = carrier
         self._reachability = reachability
         self._access = access
         self._heard: dict[str, _Heard] = {}
         self._tries: dict[str, int] = {}
-        self._written: dict[bytes, _Written] = {}
         self._narrowed: dict[str, bytes] = {}
         """The policies of when it was called last."""
         self._silent: set[str] = set()
@@ -142,6 +113,7 @@ class ServiceDirectory:
 
     async def sync(self) -> None:
         """Asks for every namespace that has an Instance here, and tells the services' process what is known by then."""
+        self._names.forget_all_but(self._identity.peer_id)
         entered = self._entered()
         if self._carrier is None:
             self._show(entered, set())
@@ -194,7 +166,7 @@ class ServiceDirectory:
             for host in self._reachability.published(self._identity.peer_id)
         ]
         taken: dict[int, str] = {}
-        for obj in sorted(self._store.list("Service"), key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"])):
+        for obj in self._store.list("Service"):
             called = (obj["metadata"]["namespace"], obj["metadata"]["name"])
             own, others = _entrances_of(obj)
             wanted, is_entered = own | others, called in entered
@@ -226,10 +198,10 @@ class ServiceDirectory:
         of = object_id(namespace, "")[:16]
         if self._identity.peer_id not in self._projection.namespace(of).homes:
             return name_conditions.of_silence(namespace) if namespace in self._silent else None
-        written = self._read(of)
+        written = self._names.written(of)
         if (found := written.services.get(name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
             return None
-        ready = sum(len(self._ready(object_id(namespace, one.workload), found.unready)) for one in found.workloads)
+        ready = sum(len(self._names.ready(object_id(namespace, one.workload), found.unready)) for one in found.workloads)
         return name_conditions.of_name(name, ready, written.faults.get(name) if obj["kind"] == "Service" else None)
 
     def _entered(self) -> dict[tuple[str, str], Obj]:
@@ -255,8 +227,7 @@ class ServiceDirectory:
         namespace, before = object_id(name, "")[:16], self._heard.get(name)
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
-            answer = self._answer(namespace, self._identity.peer_id)
-            self._heard[name] = _Heard.of(answer)
+            self._heard[name] = _Heard.of(self._names.answer(namespace), self._ticket(namespace, self._identity.peer_id))
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         question = encode(ServicesQuestion(namespace=namespace, known=before.digest if before else b""))
@@ -268,7 +239,7 @@ class ServiceDirectory:
                 log.debug("%s does not report the services in %s: %s", peer_id_text(home)[-8:], name, error.message)
                 continue
             if answer.services is not None:
-                self._heard[name] = _Heard.of(answer, sha256(raw))
+                self._heard[name] = _Heard.of(answer, answer.ticket, sha256(raw))
             if name in self._heard:
                 return True
         return False
@@ -278,7 +249,7 @@ class ServiceDirectory:
         assert self._carrier is not None
         if (heard := self._heard.get(name)) is None:
             return [service for service in self._carrier.services if service.namespace == name]
-        behind = ((one.name, of.name) for one in heard.answer.services or () for of in one.workloads)
+        behind = ((one.name, of.name) for one in heard.services for of in one.workloads)
         ranks = early_names(behind, lambda workload: (self._store.find("Workload", name, workload) or {}).get("spec") or {})
         return [
             Service(
@@ -299,14 +270,14 @@ class ServiceDirectory:
                     for of in one.workloads
                 ),
             )
-            for one in heard.answer.services or ()
+            for one in heard.services
         ]
 
     def _space(self, name: str) -> Space:
         assert self._carrier is not None
         namespace, heard = object_id(name, "")[:16], self._heard.get(name)
-        if heard is not None and heard.answer.ticket is not None:
-            ticket = encode(heard.answer.ticket)
+        if heard is not None and heard.ticket is not None:
+            ticket = encode(heard.ticket)
         else:
             ticket = next((space.ticket for space in self._carrier.spaces if space.id == namespace), b"")
         homes = self._projection.namespace(namespace).homes
@@ -329,84 +300,14 @@ class ServiceDirectory:
         question = decode(payload, ServicesQuestion)
         if self._identity.peer_id not in self._projection.namespace(question.namespace).homes:
             raise Forbidden("this node is not a home node of the namespace")
-        runs = any(self._runs_here(sender, of) for of, _ in self._objects("Workload", question.namespace))
+        runs = self._names.runs(sender, question.namespace)
         if not self._access.told(SERVICES, sender, question.namespace, [Party.WINNER] if runs else []):
-            return encode(NOTHING)  # or it has just begun to run one, and winners have not said so yet
-        answer = encode(self._answer(question.namespace, sender))
-        return encode(NOTHING) if sha256(answer) == question.known else answer
+            return NOTHING  # or it has just begun to run one, and winners have not said so yet
+        answer, ticket = self._names.answer(question.namespace), self._ticket(question.namespace, sender)
+        return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
 
-    def _answer(self, namespace: bytes, asker: PeerId) -> ServicesAnswer:
-        written = self._read(namespace)
-        services = [
-            NamedService(
-                name=one.name,
-                ports=one.ports[:SERVICE_PORTS_MAX],
-                udp_ports=one.udp_ports[:SERVICE_PORTS_MAX],
-                named=tuple(PortName(name=port.name, protocol=port.protocol, port=port.port) for port in one.called[:NAMED_MAX]),
-                workloads=tuple(
-                    ServiceWorkload(
-                        name=behind.workload,
-                        targets=behind.targets[:SERVICE_PORTS_MAX],
-                        udp_targets=behind.udp_targets[:SERVICE_PORTS_MAX],
-                        ready=self._ready(object_id(written.name, behind.workload), one.unready),
-                    )
-                    for behind in one.workloads[:SERVICE_WORKLOADS_MAX]
-                ),
-            )
-            for one in [*written.services.values()][:SERVICES_MAX]
-        ]
-        ticket = give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
-        return padded(ServicesAnswer(services=tuple(services), policies=written.policies, ticket=ticket))
-
-    def _read(self, namespace: bytes) -> _Written:
-        """Every node with an Instance there asks, again and again."""
-        written = self._written.get(namespace, _Written())
-        if self._clock.monotonic_s() - written.at_s >= LISTED_S:
-            workloads = {str(one["metadata"]["name"]): one for _, one in self._objects("Workload", namespace)}
-            services = {str(one["metadata"]["name"]): one for _, one in self._objects("Service", namespace)}
-            name = next((str(one["metadata"]["namespace"]) for one in (*workloads.values(), *services.values())), "")
-            found = {one.name: one for one in listed(workloads.values(), services.values())}
-            policies = self._policy_objects(namespace, name)
-            written = self._written[namespace] = _Written(
-                at_s=self._clock.monotonic_s(),
-                name=name,
-                services=found,
-                faults={
-                    called: fault_of(one, [workloads[of] for of in found[called].selected], open_inside=self._is_open(name))
-                    for called, one in services.items()
-                    if called in found
-                },
-                policies=read_policies(policies, workloads.values(), lambda one: self._runners(object_id(name, one))),
-            )
-        return written
-
-    def _policy_objects(self, namespace: bytes, name: str) -> list[Obj]:
-        """One that is on the chain and not here yet counts as one that cannot be read."""
-        known = dict(self._objects("NetworkPolicy", namespace))
-        rows = [row.object_id for row in self._projection.objects(KINDS["NetworkPolicy"]) if not row.deleting]
-        unread: Obj = {"metadata": {"name": "", "namespace": name}, "spec": {}}
-        return [*known.values(), *(unread for of in rows if of[:16] == namespace and of not in known)]
-
-    def _runners(self, of: ObjectId) -> tuple[PeerId, ...]:
-        """Who holds its replicas, as far as winners have said."""
-        return tuple(sorted({PeerId(bound.leaf.peer) for _, bound in self._reports.said_of(of).values() if bound is not None}))
-
-    def _ready(self, of: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
-        """As winners have said. ``unready``: also those that only run."""
-        return tuple(
-            ReadyReplica(peer=bound.leaf.peer, generation=generation, replica=replica)
-            for (generation, replica), (status, bound) in sorted(self._reports.said_of(of).items(), key=lambda one: one[0])
-            if bound is not None and (status.ready or (unready and status.phase == "Running"))
-        )
-
-    def _runs_here(self, peer: PeerId, of: ObjectId) -> bool:
-        """Whether ``peer`` holds one of its replicas."""
-        return peer in self._runners(of)
-
-    def _objects(self, kind: str, namespace: bytes) -> Iterable[tuple[ObjectId, Obj]]:
-        for obj in self._store.list(kind):
-            if (of := object_id(obj["metadata"]["namespace"], obj["metadata"]["name"]))[:16] == namespace:
-                yield of, obj
+    def _ticket(self, namespace: bytes, asker: PeerId) -> Signed:
+        return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
 
 
 def _entrances_of(service: Obj) -> tuple[set[int], set[int]]:

@@ -9,6 +9,7 @@ that a replica waits for it and says why.
 from collections.abc import Awaitable, Callable
 
 from veil.identity import parse_peer_id
+from veil.node.instances.replicas import instances_of, object_of
 from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
@@ -52,13 +53,13 @@ class ReplicaCounts:
 
     def _holders(self, workload: Obj) -> set[PeerId]:
         """Returns the members that run a replica of the present template."""
-        generation, name = desired_of(workload).generation, workload["metadata"]["name"]
+        generation = desired_of(workload).generation
         members = {
             row.peer for row in self._view.nodes() if row.status in ("Active", "Cordoned") and row.down_incarnation is None
         }
         held = set()
-        for one in self._store.list("Instance", workload["metadata"]["namespace"]):
+        for one in instances_of(self._store, object_of(workload)):
             peer = (one.get("status") or {}).get("peer")
-            if peer and one["spec"]["workload"] == name and observed_of(one).generation == generation:
+            if peer and observed_of(one).generation == generation:
                 held.add(parse_peer_id(peer))
         return held & members

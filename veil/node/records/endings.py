@@ -9,6 +9,7 @@ It also deletes a trial that is left over, because the node that asked the quest
 from collections.abc import Awaitable, Callable
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
+from veil.node.instances.replicas import instances_of, object_of
 from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of
@@ -41,13 +42,11 @@ class Endings:
 
     async def sync(self) -> None:
         """Looks at all work once."""
-        work = [workload for workload in self._store.list("Workload") if is_to_end(workload["spec"]) and self._acts(workload)]
-        instances: dict[tuple[str, str], list[Obj]] = {}
-        for one in self._store.list("Instance") if work else ():
-            instances.setdefault((one["metadata"]["namespace"], one["spec"]["workload"]), []).append(one)
+        work = [workload for workload in self._store.grouped("Workload", _is_work).of(True) if self._acts(workload)]
+        instances = {object_of(workload): instances_of(self._store, object_of(workload)) for workload in work}
 
         async def look(workload: Obj) -> None:
-            await self._look(workload, instances.get((workload["metadata"]["namespace"], workload["metadata"]["name"]), []))
+            await self._look(workload, instances[object_of(workload)])
 
         async def forget(run: Obj) -> None:
             await self._delete(run)
@@ -58,7 +57,7 @@ class Endings:
         await look_at(self._left_trials(), forget, for_what="that its question is over")
 
     def _left_trials(self) -> list[Obj]:
-        trials = {one["metadata"]["uid"]: one for one in self._store.list("Workload") if one["spec"].get("trial")}
+        trials = {one["metadata"]["uid"]: one for one in self._store.grouped("Workload", _is_trial).of(True)}
         now_s = self._clock.monotonic_s()
         self._trials_since_s = {uid: self._trials_since_s.get(uid, now_s) for uid in trials}
         return [one for uid, one in trials.items() if now_s - self._trials_since_s[uid] >= TRIAL_LIFE_MAX_S and self._acts(one)]
@@ -84,3 +83,11 @@ class Endings:
         """Raises LimitExceeded where the released envelope has no room: then the work is done again when its node leaves."""
         status = {**(workload.get("status") or {}), RECORD: record.shown()}
         await self._apply(Admitted.of({**workload, "status": status}), workload)
+
+
+def _is_work(workload: Obj) -> bool | None:
+    return is_to_end(workload["spec"]) or None
+
+
+def _is_trial(workload: Obj) -> bool | None:
+    return bool(workload["spec"].get("trial")) or None

@@ -4,12 +4,15 @@ A node that runs an Instance of a namespace asks a home node what else there is 
 run it with a ServiceOpen. What proves that it may is a ServiceTicket of a home node.
 """
 
+import hashlib
+from collections.abc import Collection
 from ipaddress import ip_address
 from typing import Annotated
 
-from msgspec import Meta, structs
+from msgspec import Meta
 
-from veil.wire.codec import Message, encode
+from veil.types import Digest
+from veil.wire.codec import Message, canonical, encode
 from veil.wire.names import LABEL, Label
 from veil.wire.network_policies import NamespacePolicies, Protocol
 from veil.wire.network_policies import Port as Port
@@ -137,7 +140,41 @@ class ServiceOpen(Message, frozen=True, tag="veil/service-open.2"):
             ip_address(self.client)
 
 
-def padded(answer: ServicesAnswer) -> ServicesAnswer:
-    """Returns ``answer`` with the padding that makes its size a multiple of PADDED_BYTES."""
-    without = len(encode(structs.replace(answer, padding=bytes(PADDED_BYTES))))
-    return structs.replace(answer, padding=bytes(PADDED_BYTES + -without % PADDED_BYTES))
+class PreparedAnswer:
+    """Holds a ServicesAnswer up to its ticket, which alone differs between askers, as canonical bytes and their running hash.
+
+    ``services`` has each service with its own canonical bytes; None for an answer without services.
+    """
+
+    def __init__(self, services: Collection[tuple[NamedService, bytes]] | None, policies: NamespacePolicies | None) -> None:
+        self.services = None if services is None else tuple(service for service, _ in services)
+        self.policies = policies
+        parts = [_array_head(len(ServicesAnswer.__struct_fields__) + 1), canonical(ServicesAnswer.__struct_config__.tag)]
+        parts += [canonical(None)] if services is None else [_array_head(len(services)), *(data for _, data in services)]
+        self._head = b"".join([*parts, _optional(policies)])
+        self._hash = hashlib.sha256(self._head)
+
+    def encoded(self, ticket: Signed | None) -> bytes:
+        """Returns the whole answer, with the padding that makes its size a multiple of PADDED_BYTES."""
+        return self._head + self._tail(ticket)
+
+    def digest(self, ticket: Signed | None) -> Digest:
+        """Returns the SHA-256 of :meth:`encoded`, at a cost that does not depend on its size."""
+        whole = self._hash.copy()
+        whole.update(self._tail(ticket))
+        return Digest(whole.digest())
+
+    def _tail(self, ticket: Signed | None) -> bytes:
+        data = _optional(ticket)
+        without = len(self._head) + len(data) + len(canonical(bytes(PADDED_BYTES)))
+        return data + canonical(bytes(PADDED_BYTES + -without % PADDED_BYTES))
+
+
+def _optional(message: Message | None) -> bytes:
+    return canonical(None) if message is None else encode(message)
+
+
+def _array_head(length: int) -> bytes:
+    """Returns what comes before the items of a CBOR array: its length as a number, under the major type 4."""
+    number = canonical(length)
+    return bytes([number[0] | 0x80]) + number[1:]

@@ -13,8 +13,9 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
+from veil.node.peers.names import LISTED_S
 from veil.node.peers.reachability import Reachability
-from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
+from veil.node.peers.services import OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
 from veil.services.state import DIALS_OUT, CarrierState, ServedInstance, StateFile
 from veil.services.supervisor import CarrierSupervisor
