@@ -1,0 +1,144 @@
+"""Measures how a node's work grows with the cluster: ``python -m bench.growth [--short] [--json]``.
+
+One real node runs in a made-up cluster (:mod:`bench.made_up`). All figures are processor time of the node's own process, without
+meshd, the controllers and the process that serves Instances.
+"""
+
+import argparse
+import asyncio
+import json
+import statistics
+import tempfile
+import time
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
+from veil.node.peers.services import PERIOD_S, SERVICES
+from veil.placement.letters import PADDED
+
+Meter = Callable[[], float]
+"""Returns how much work was done so far."""
+
+REPLICAS_EACH = 10
+SETTLE_S = 0.45
+"""How long after a write everything that it woke has run, rests included."""
+
+
+@asynccontextmanager
+async def _cluster(nodes: int) -> AsyncIterator[MadeUpCluster]:
+    with tempfile.TemporaryDirectory(prefix="veil-growth-") as directory:
+        async with made_up_cluster(Path(directory), nodes) as cluster:
+            yield cluster
+
+
+async def write_costs(objects: int, *, nodes: int = 3, writes: int = 21, meter: Meter = time.process_time) -> dict[str, float]:
+    """Returns the median cost of one write of each kind, from its block until the node has done all that follows from it.
+
+    Half of the ``objects`` before it are Workloads without replicas, and half are ConfigMaps.
+    """
+    async with _cluster(nodes) as cluster:
+        kinds = {"ConfigMap": cluster.config_map, "Workload": cluster.workload}
+        cluster.write(*(make(f"{kind.lower()}-{at}") for kind, make in kinds.items() for at in range(objects // 2)))
+        await asyncio.sleep(SETTLE_S)
+        costs: dict[str, list[float]] = {kind: [] for kind in kinds}
+        for at in range(writes):
+            for kind, make in kinds.items():
+                change, began = make(name := f"new-{kind.lower()}-{at}"), meter()
+                cluster.write(change)
+                await asyncio.sleep(SETTLE_S)
+                costs[kind].append(meter() - began)
+                cluster.parts.state.store.get(kind, NAMESPACE, name)
+        return {kind: statistics.median(each) for kind, each in costs.items()}
+
+
+async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = time.process_time) -> dict[str, dict[str, float]]:
+    """Returns a home node's work for each second, by its cause: while nothing changes, and while replicas do.
+
+    Each workload has a Service. While replicas change, one becomes unready each second. A block comes each second.
+    """
+    async with _cluster(nodes) as cluster:
+        names = [f"web-{at}" for at in range(replicas // REPLICAS_EACH)]
+        cluster.write(*(cluster.workload(name, REPLICAS_EACH) for name in names), *map(cluster.service, names))
+        for bound in cluster.bounds:
+            cluster.report(bound)
+        await asyncio.sleep(SETTLE_S)
+        await cluster.play(asking=False)
+        await cluster.play()
+        assert cluster.parts.state.store.count("Instance") == replicas, "the node does not show all replicas"
+        assert cluster.answered_bytes > replicas * 32 * min(nodes - 1, replicas), "the node does not name all replicas"
+        return {
+            "steady": await _load(cluster, periods, meter, changing=False),
+            "changing": await _load(cluster, periods, meter, changing=True),
+        }
+
+
+async def _load(cluster: MadeUpCluster, periods: int, meter: Meter, *, changing: bool) -> dict[str, float]:
+    seconds, spent = round(periods * PERIOD_S), Counter[str]()
+    cause, since = "", meter()
+
+    def switch(to: str) -> None:
+        nonlocal cause, since
+        spent[cause] += (now := meter()) - since  # type: ignore[assignment]
+        cause, since = to, now
+
+    async def blocks() -> None:
+        for second in range(seconds):
+            cluster.write()
+            if changing:
+                cluster.report(cluster.bounds[second * 211 % len(cluster.bounds)], ready=False)
+            await asyncio.sleep(1)
+
+    async def others() -> None:
+        for _ in range(periods):
+            await cluster.play()
+
+    cluster.switch, cluster.answered_bytes = switch, 0
+    await asyncio.gather(blocks(), others())
+    switch("")
+    parts = {"names": spent[SERVICES], "renewals": spent[PADDED], "loops": spent[""]}
+    per_second = {name: value / seconds for name, value in {"all": sum(parts.values()), **parts}.items()}
+    return per_second | {"names_mb_s": cluster.answered_bytes / seconds / 1e6}
+
+
+def measure(*, objects: int, nodes: int, replicas: int, periods: int, writes: int) -> dict[str, Any]:
+    """Returns all figures: milliseconds of processor time for a write, and cores for a home node."""
+    sizes = ((100, 3), (objects, 3), (100, nodes))
+    costs = {
+        f"{many} objects, {among} nodes": in_virtual_time(write_costs(many, nodes=among, writes=writes)) for many, among in sizes
+    }
+    load = in_virtual_time(home_load(nodes, replicas, periods=periods))
+    return {
+        "write_cpu_ms": {size: {kind: round(cost * 1000, 2) for kind, cost in each.items()} for size, each in costs.items()},
+        "home_nodes": nodes,
+        "home_replicas": replicas,
+        "home_cores": {state: {name: round(value, 3) for name, value in each.items()} for state, each in load.items()},
+    }
+
+
+def main(arguments: list[str] | None = None) -> None:
+    parser = argparse.ArgumentParser(prog="python -m bench.growth", description=__doc__)
+    parser.add_argument("--objects", type=int, default=10_000, help="how many objects the large cluster has before a write")
+    parser.add_argument("--nodes", type=int, default=1000)
+    parser.add_argument("--replicas", type=int, default=30_000, help=f"all in one namespace, {REPLICAS_EACH} for each workload")
+    parser.add_argument("--periods", type=int, default=6, help=f"for how many times {PERIOD_S:g} s the home node is measured")
+    parser.add_argument("--short", action="store_true", help="the shortest form, with small sizes")
+    parser.add_argument("--json", action="store_true")
+    given = parser.parse_args(arguments)
+    if given.short:
+        found = measure(objects=200, nodes=10, replicas=50, periods=1, writes=3)
+    else:
+        found = measure(objects=given.objects, nodes=given.nodes, replicas=given.replicas, periods=given.periods, writes=21)
+    if given.json:
+        print(json.dumps(found))
+        return
+    for title, rows in (("one write, CPU ms", found["write_cpu_ms"]), ("a home node, cores", found["home_cores"])):
+        for row, figures in rows.items():
+            print(f"{title}, {row}: {', '.join(f'{name} {value:g}' for name, value in figures.items())}")
+
+
+if __name__ == "__main__":
+    main()

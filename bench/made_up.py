@@ -1,0 +1,325 @@
+"""Runs one real node in a made-up cluster, in virtual time: all its parts and loops, its stores on disk, and no other process.
+
+The node is the first home node of the namespace ``shop``. The rows of the chain are written straight into its projection. The
+other nodes are their keys alone: each sends signed renewals and asks for names as often as a real one does.
+"""
+
+import asyncio
+import itertools
+import logging
+import selectors
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, TypeVar
+from unittest.mock import AsyncMock, Mock, patch
+
+from tests.doubles.clocks import LoopClock
+from tests.doubles.fhe import FakeEncryptor
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
+from veil.config import NodeSettings
+from veil.errors import ChainUnavailable, MeshUnavailable
+from veil.identity import Identity, peer_id_text
+from veil.mesh.ports import Member, PeerState
+from veil.mesh.sealing import open_request, seal_reply, seal_request
+from veil.node import duties, node
+from veil.node.parts import cluster_state, foundation, listeners, machine_hosting
+from veil.node.parts.assembly import NodeParts, close_parts, make_parts
+from veil.node.peers.reachability import SERVICE_PORT
+from veil.node.peers.services import PERIOD_S, SERVICES
+from veil.objects.copies import KEPT_PROTOCOL
+from veil.objects.sealing import EpochKeys
+from veil.placement.effects import HOLDINGS, PROBE
+from veil.placement.letters import PADDED
+from veil.placement.log.leaves import make_bound
+from veil.placement.rules.ranking import shard_of
+from veil.services.state import ServedInstance
+from veil.services.supervisor import CarrierSupervisor
+from veil.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
+from veil.store.terms import TERM_BLOCKS
+from veil.store.writer import Writer
+from veil.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.needs import ContainerResources
+from veil.wire.nodes import NodeInfo
+from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, object_id
+from veil.wire.peers.services import PADDED_BYTES, ServicePortReply, ServicesQuestion
+from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
+from veil.wire.placement.renewals import Renewals
+from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
+from veil.wire.sealed import make_part, new_content_key, pad_to_class
+from veil.wire.signed import Signed, sign
+
+T = TypeVar("T")
+Change = Callable[[Writer], None]
+
+NAMESPACE = "shop"
+SPACE = object_id(NAMESPACE, "")[:16]
+CLUSTER = ClusterId(bytes(32))
+OPERATOR = Address("0x" + "11" * 20)
+EPOCH = Epoch(1)
+TEMPLATE = {"containers": [{"name": "main", "image": "busybox", "ports": [{"containerPort": 80}]}]}
+FIGURES = Resources(containers={"main": ContainerResources(cpu_milli=250, memory_bytes=64 << 20)})
+
+OTHERS = "others"
+"""Names the work of the made-up nodes, which is not the node's."""
+
+LEFT_OUT = ("follow the chain", "catch up", "controllers", "services' process", "operator's ether", "pressure", "own memory")
+"""These tasks of a node need another process, or measure the machine."""
+
+
+class _SkippingSelector(selectors.DefaultSelector):
+    time_s = 0.0
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        self.time_s += timeout or 0.0
+        return super().select(0)
+
+
+class _VirtualLoop(asyncio.SelectorEventLoop):
+    """Skips every pause, and does the work of threads itself: the processor's time is all that passes."""
+
+    def __init__(self) -> None:
+        self._skipping = _SkippingSelector()
+        super().__init__(self._skipping)
+
+    def time(self) -> float:
+        return self._skipping.time_s
+
+    def run_in_executor(self, executor: Any, func: Callable[..., T], *args: Any) -> "asyncio.Future[T]":  # type: ignore[override]
+        future: asyncio.Future[T] = self.create_future()
+        try:
+            future.set_result(func(*args))
+        except Exception as error:  # noqa: BLE001 - the caller gets it, as from a thread
+            future.set_exception(error)
+        return future
+
+
+def in_virtual_time(work: Coroutine[Any, Any, T]) -> T:
+    """Runs ``work`` on a loop of its own."""
+    with asyncio.Runner(loop_factory=_VirtualLoop) as runner:
+        return runner.run(work)
+
+
+class _Mesh(FakeMesh):
+    """All members are alive, keep every content, and hold nothing that they have not renewed."""
+
+    published = ()
+
+    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: object = None) -> None:
+        others = (peer for peer in peers if peer != self.peer_id)
+        self._members = {
+            peer: self._members.get(peer) or Member(peer=peer, state=PeerState.ALIVE, incarnation=1) for peer in others
+        }
+
+    async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
+        if protocol in (KEPT_PROTOCOL, PROBE):
+            return payload
+        if protocol == HOLDINGS:
+            return encode(HoldingsAnswer(shards=decode(payload, HoldingsQuestion).shards, renewals=()))
+        if protocol == SERVICE_PORT:
+            return encode(ServicePortReply(port=1))
+        raise MeshUnavailable(f"a made-up node does not serve {protocol}")
+
+    async def locate(self, peer: PeerId, *, deadline_s: float = 10.0) -> tuple[str, ...]:
+        return (peer.hex()[:8],)
+
+
+@dataclass
+class _Other:
+    """Holds what a made-up node sends, sealed as the mesh delivers it."""
+
+    identity: Identity
+    renewals: dict[Leaf, Signed] = field(default_factory=dict)
+    letter: bytes = b""
+    question: bytes = b""
+
+
+class MadeUpCluster:
+    """Writes the chain's rows, and plays the other nodes."""
+
+    def __init__(self, parts: NodeParts, mesh: _Mesh, nodes: int) -> None:
+        self.parts = parts
+        self.bounds: list[Bound] = []
+        self.answered_bytes = 0
+        """How many bytes of names the node has sent."""
+        self.switch: Callable[[str], None] = lambda cause: None
+        """Is told what the processor works on from now on: a request's protocol, OTHERS, or nothing for the node's loops."""
+        self._mesh, self._own = mesh, parts.base.identity
+        others = (Identity(Secret(sha256(b"node %d" % number))) for number in range(1, nodes))
+        self._others = {one.peer_id: _Other(one) for one in others}
+        self._block = 0
+        self._sequences = [0] * SHARDS
+
+    # the chain
+
+    def write(self, *changes: Change) -> None:
+        """Adds a block."""
+        self._block += 1
+        now_s = int(self.parts.base.clock.now_s())
+        with self.parts.state.projection.batch() as writer:
+            writer.begin_block(self._block, now_s)
+            for change in changes:
+                change(writer)
+            head = {"rv": self._block, "accumulator": bytes(24), "hash": bytes(32)}
+            writer.end_block(BlockRow(number=self._block, timestamp_s=now_s, term=writer.term, **head))  # type: ignore[arg-type]
+
+    def found(self) -> None:
+        """Registers the nodes and the namespace, and begins a term that has them as its members."""
+
+        def register(writer: Writer) -> None:
+            for number, peer in enumerate((self._own.peer_id, *self._others)):
+                info = NodeInfo(peer=peer, sequence=1, name=f"n{number}", addresses=())
+                writer.put_node(NodeRow(peer=peer, operator=OPERATOR, status="Active", proven=True, info=info))
+            writer.put_namespace(NamespaceRow(namespace=SPACE, homes=(self._own.peer_id,)))
+
+        body = self._keep(encode(Body(spec={"homePeers": [peer_id_text(self._own.peer_id)]})))
+        self.write(register, self._anchor(Envelope(kind="Namespace", namespace="", name=NAMESPACE, uid=bytes(16), body=body)))
+        self._block = TERM_BLOCKS
+        self.write()
+
+    def config_map(self, name: str) -> Change:
+        of = object_id(NAMESPACE, name)
+        sealed = self._seal(of, "template", encode(Body(spec={"template": {"data": {"name": name}}})))
+        return self._anchor(Envelope(kind="ConfigMap", namespace=NAMESPACE, name=name, uid=of[16:], template=sealed))
+
+    def service(self, name: str) -> Change:
+        """Returns what writes a Service that stands in for the workload of the same name."""
+        spec = {"selector": {LABEL_WORKLOAD: name}, "ports": [{"port": 80}]}
+        of, body = object_id(NAMESPACE, name), self._keep(encode(Body(spec=spec)))
+        return self._anchor(Envelope(kind="Service", namespace=NAMESPACE, name=name, uid=of[16:], body=body))
+
+    def workload(self, name: str, replicas: int = 0) -> Change:
+        """Returns what writes a Workload, its demand, and the append that spreads its replicas over the other nodes."""
+        of, peers = object_id(NAMESPACE, name), [*self._others]
+        parts = {"body": self._keep(encode(Body(spec={"template": TEMPLATE})))}
+        parts["resources"] = self._seal(of, "resources", encode(FIGURES))
+        envelope = Envelope(kind="Workload", namespace=NAMESPACE, name=name, uid=of[16:], replicas=replicas, **parts)  # type: ignore[arg-type]
+        demand = encode(DemandEnvelope(object_id=of, epoch=EPOCH, resources=envelope.resources, demand=self._keep(of)))
+        same: dict[str, Any] = {"salt": of, "object_id": of, "generation": 1, "round": of[16:], "epoch": EPOCH, "transcript": of}
+        first, shard = len(self.bounds), shard_of(of)
+        leaves = [Leaf(replica=at, peer=peers[(first + at) % len(peers)], checked=True, **same) for at in range(replicas)]
+        self._sequences[shard] += bool(leaves)
+        sequence = self._sequences[shard]
+        self.bounds += (bounds := [make_bound(shard, sequence, leaves, at) for at in range(replicas)])
+
+        def change(writer: Writer) -> None:
+            self._anchor(envelope)(writer)
+            writer.put_object(self._row(KINDS["Demand"], demand_id(of, EPOCH), demand))
+            if bounds:
+                where: dict[str, Any] = {"shard": shard, "sequence": sequence, "block": self._block, "term": writer.term}
+                writer.append_log(LogRow(root=Digest(bounds[0].root), count=replicas, data=Digest(of), sender=OPERATOR, **where))
+
+        return change
+
+    def _anchor(self, envelope: Envelope) -> Change:
+        data = encode(envelope)
+        return lambda writer: writer.put_object(self._row(KINDS[envelope.kind], envelope.object_id, data))
+
+    def _row(self, kind: int, of: ObjectId, envelope: bytes) -> ObjectRow:
+        first: dict[str, Any] = {"generation": Generation(1), "template_generation": Generation(1)}
+        return ObjectRow(
+            kind=kind, object_id=of, owner=OPERATOR, envelope=envelope, block=self._block, template_block=self._block, **first
+        )
+
+    def _keep(self, content: bytes) -> Digest:
+        self._mesh.blobs[sha256(content)] = content
+        return sha256(content)
+
+    def _seal(self, of: ObjectId, piece: Any, content: bytes) -> Digest:
+        to: dict[str, Any] = {"epoch": EPOCH, "threshold": 1, "shares": (), "homes": (self._own.peer_id,)}
+        return self._keep(encode(make_part(content, new_content_key(), piece=piece, object_id=of, **to)))
+
+    # the other nodes
+
+    def report(self, bound: Bound, *, ready: bool = True) -> None:
+        """Has a replica's node say this of it from its next renewal on."""
+        other, status = self._others[PeerId(bound.leaf.peer)], InstanceStatus(phase="Running", ready=ready)
+        other.renewals[bound.leaf] = sign(other.identity, CLUSTER, Renew(bound=bound, status=status))
+        other.letter = b""
+
+    async def play(self, *, asking: bool = True) -> None:
+        """Has each other node renew and ask for names once, one after the other within PERIOD_S."""
+        for peer, other in self._others.items():
+            await asyncio.sleep(PERIOD_S / len(self._others))
+            self.switch(OTHERS)
+            if other.renewals:
+                letter = Renewals(renewals=tuple(other.renewals.values()))
+                other.letter = other.letter or self._sealed(peer, PADDED, pad_to_class(encode(letter)))
+                await self._deliver(peer, PADDED, other.letter)
+            if other.renewals and asking:
+                other.question = other.question or self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE)))
+                answer = await self._deliver(peer, SERVICES, other.question)
+                self.answered_bytes += len(answer)
+                if b"veil/service-ticket" in answer[-3 * PADDED_BYTES :]:
+                    other.question = self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE, known=sha256(answer))))
+            self.switch("")
+
+    def _sealed(self, sender: PeerId, protocol: str, payload: bytes) -> bytes:
+        return seal_request(self._own.peer_id, sender, protocol, bytes(16), payload)
+
+    async def _deliver(self, sender: PeerId, protocol: str, sealed: bytes) -> bytes:
+        """Does what the node's end of the mesh does with a request."""
+        self.switch(protocol)
+        nonce, payload = open_request(self._own, sender, protocol, sealed)
+        reply = await self._mesh._handlers[protocol](sender, payload)
+        seal_reply(sender, nonce, reply)
+        self.switch(OTHERS)
+        return reply
+
+
+@asynccontextmanager
+async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCluster]:
+    """Starts the node in the empty ``directory``, among ``nodes`` in all. It serves one Instance, so it needs the names too."""
+    identity = Identity(Secret(sha256(b"home")))
+    identity.save(directory / "peer.key")
+    (directory / "operator.key").touch(mode=0o600)
+    (directory / "operator.key").write_text("5f" * 32)
+    settings = NodeSettings(
+        directory=directory, name="n0", rpc_urls=("http://chain.invalid",), contract=OPERATOR, runtime="process", preset="lan"
+    )
+    mesh = _Mesh(FakeNetwork(), identity.peer_id)
+    carrier = CarrierSupervisor(directory, address="", listen="", cgroup="")
+    keys = EpochKeys(epoch=EPOCH, committee=(identity.peer_id,), threshold=1, encryptor=FakeEncryptor(EPOCH))
+    active_and_next = itertools.cycle((keys, None))
+    with (
+        patch.object(foundation, "SystemClock", LoopClock),
+        patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: mesh),
+        patch.object(machine_hosting, "make_services", lambda *_: carrier),
+        patch.object(listeners, "_pids", lambda *_: {}),
+        patch.object(duties, "sealing_keys", lambda epoch: next(active_and_next)),
+    ):
+        base = foundation.make_foundation(settings)
+        base.chain.cluster = CLUSTER
+        base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
+        parts = make_parts(base)
+        parts.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
+        parts.work.hosting.start = AsyncMock()  # type: ignore[method-assign]
+        parts.health.readiness.tell = Mock()  # type: ignore[method-assign]
+        parts.traffic.reachability._answers = _accepts
+        parts.work.placement.local.cut_off = lambda: False
+        parts.state.follower.caught_up = True
+        work = duties.Duties(parts)
+        parts.circles.loops = work.loops()
+        cluster = MadeUpCluster(parts, mesh, nodes)
+        cluster.found()
+        await mesh.start()
+        await parts.upkeep.membership.sync()
+        carrier.tell([ServedInstance(address="", namespace=NAMESPACE, names=("here",), own=True)])
+        await node._start_work(parts, work)
+        tasks = [asyncio.ensure_future(run()) for name, run in node._tasks(parts, work) if name not in LEFT_OUT]
+        logging.getLogger().addHandler(base.faults)
+        try:
+            yield cluster
+            assert not base.faults.problem, f"a loop failed, so its work is not measured: {base.faults.problem}"
+        finally:
+            logging.getLogger().removeHandler(base.faults)
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+            await close_parts(parts)
+
+
+async def _accepts(host: str, port: int) -> bool:
+    return True
