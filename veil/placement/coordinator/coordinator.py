@@ -239,14 +239,14 @@ class Coordinator:
         acting, appends = self.shards.is_acting(shard), self._appends.get(shard)
         if appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
-        if self.leases.heard(sender, renew) and acting:
+        if (heard := self.leases.heard(sender, renew)) and acting:
             self._forget(key, moving=renew.moving)
             self._conditions.forget(key)
             if renew.status.reason != reasons.WAITING_FOR_KEY:
                 self._winners.forget(key)
             if not renew.moving:
                 self.backlog.settled(key)
-        return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0))
+        return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0), heard=heard)
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
         """Takes an append's outcome: ``appended``, ``conflict``, ``unknown``, or ``unwritten`` (this disk took no data)."""

@@ -186,10 +186,11 @@ class LeaseTable:
             return False
         return self.given_up.get(key_of(bound.leaf)) == hash_of(bound.leaf) or rank_of(known.bound) > rank_of(bound)
 
-    def reply(self, renew: Renew, *, acting: bool, informed: bool) -> RenewReply:
+    def reply(self, renew: Renew, *, acting: bool, informed: bool, heard: bool = False) -> RenewReply:
         """Returns what the holder is told. Only an acting coordinator ends a binding, and only for what it knows.
 
-        ``informed``: it has listened long enough to know of every holder.
+        ``informed``: it has listened long enough to know of every holder. ``heard``: :meth:`heard` has just accepted the renewal,
+        so its leaf counts.
         """
         key = key_of(renew.bound.leaf)
         known = self._leases.get(key)
@@ -198,7 +199,7 @@ class LeaseTable:
             return RenewReply(keep=runs_on, reason="" if runs_on else reasons.SUPERSEDED)
         shard, holder = Shard(renew.bound.shard), PeerId(renew.bound.leaf.peer)
         informed = informed or self.knows_for(shard, holder)
-        if not self._is_bound(known, renew.bound):
+        if not (heard or self._is_bound(known, renew.bound)):
             return RenewReply(keep=True)
         if not acting:
             return RenewReply(keep=True, informed=informed and key not in self._earlier)
