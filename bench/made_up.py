@@ -119,7 +119,7 @@ class _Mesh(FakeMesh):
         if protocol == HOLDINGS:
             return encode(HoldingsAnswer(shards=decode(payload, HoldingsQuestion).shards, renewals=()))
         if protocol == SERVICE_PORT:
-            return encode(ServicePortReply(port=1))
+            return encode(ServicePortReply(port=4002))
         raise MeshUnavailable(f"a made-up node does not serve {protocol}")
 
     async def locate(self, peer: PeerId, *, deadline_s: float = 10.0) -> tuple[str, ...]:
@@ -180,15 +180,17 @@ class MadeUpCluster:
         self.write()
 
     def config_map(self, name: str) -> Change:
+        return self._for_homes("ConfigMap", name, {"data": {"name": name}})
+
+    def _for_homes(self, kind: Any, name: str, spec: dict[str, Any]) -> Change:
         of = object_id(NAMESPACE, name)
-        sealed = self._seal(of, "template", encode(Body(spec={"template": {"data": {"name": name}}})))
-        return self._anchor(Envelope(kind="ConfigMap", namespace=NAMESPACE, name=name, uid=of[16:], template=sealed))
+        sealed = self._seal(of, "template", encode(Body(spec={"template": spec})))
+        return self._anchor(Envelope(kind=kind, namespace=NAMESPACE, name=name, uid=of[16:], template=sealed))
 
     def service(self, name: str) -> Change:
         """Returns what writes a Service that stands in for the workload of the same name."""
         spec = {"selector": {LABEL_WORKLOAD: name}, "ports": [{"port": 80}]}
-        of, body = object_id(NAMESPACE, name), self._keep(encode(Body(spec=spec)))
-        return self._anchor(Envelope(kind="Service", namespace=NAMESPACE, name=name, uid=of[16:], body=body))
+        return self._for_homes("Service", name, spec)
 
     def workload(self, name: str, replicas: int = 0) -> Change:
         """Returns what writes a Workload, its demand, and the append that spreads its replicas over the other nodes."""

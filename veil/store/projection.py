@@ -211,8 +211,8 @@ class Projection:
         return lambda: self._subscribers.remove(callback)
 
     def subscribe_objects(self, callback: Callable[[Key], None]) -> None:
-        """Has ``callback`` (quick, raises nothing, reads nothing) called with each object that is there, and from now on with each
-        that comes, changes or goes. That is before the subscribers of :meth:`subscribe` are called."""
+        """Has ``callback`` (quick, raises nothing, reads nothing) called with each object that is there, and from now on with
+        each that comes, changes or goes. That is before the subscribers of :meth:`subscribe` are called."""
         self._object_subscribers.append(callback)
         for row in self.objects():
             callback((row.kind, row.object_id))

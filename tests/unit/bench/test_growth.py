@@ -1,4 +1,4 @@
-"""A node's work does not grow with the square. Work is counted in executed lines of ``veil``, so no machine changes the result."""
+"""A node's work does not grow with the square. Work is counted in executed lines of ``veil``, which no machine changes."""
 
 import json
 import sys
