@@ -71,8 +71,8 @@ def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId
 
 def relatives_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
     """Returns the nodes that count for the workload's organisation, whichever account operates them."""
-    organisations = view.asker(object_id).organisations
-    return {row.peer for row in view.nodes() if row.organisation in organisations}
+    rows, own = view.nodes(), view.asker(object_id).organisations
+    return set(rows.derived(("relatives", own), lambda: frozenset(row.peer for row in rows if row.organisation in own)))
 
 
 def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
@@ -82,7 +82,11 @@ def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
         return set()
     found = anchored(view, object_id)
     sites = approving(view, found.envelope) if found is not None else set()
-    return {row.peer for row in view.nodes() if not _is_open_to(row, asker)} - sites
+    rows = view.nodes()
+    closed = rows.derived(
+        ("strangers", asker.accounts), lambda: frozenset(row.peer for row in rows if not _is_open_to(row, asker))
+    )
+    return set(closed) - sites
 
 
 def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> bool:

@@ -8,7 +8,7 @@ generation of the workload and leaves its replicas, their rounds, leaves and lea
 """
 
 import hashlib
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 
 from msgspec import structs
@@ -100,11 +100,16 @@ def selected(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool
     labels, an administrator's word is needed for all labels that the node has. They belong to the organisations that may run it.
     """
     named = () if of_any_organisation else organisations_for(view, envelope)
-    wanted, tolerated = envelope.selected_labels.items(), envelope.tolerations.items()
-    active = (row for row in view.nodes() if row.proven and row.status == ACTIVE and row.down_incarnation is None)
-    fitting = (row for row in active if wanted <= row.labels.items() and row.taints.items() <= tolerated)
-    matching = (row for row in fitting if matches(envelope.node_affinity, row.labels) and None not in _offers(row, envelope))
-    return {row.peer for row in matching if is_among(row, named) and (not envelope.vouched_labels or is_vouched(row))}
+    rows, labels, tolerations = view.nodes(), envelope.selected_labels, envelope.tolerations
+
+    def select() -> Iterator[PeerId]:
+        active = (row for row in rows if row.proven and row.status == ACTIVE and row.down_incarnation is None)
+        fitting = (row for row in active if labels.items() <= row.labels.items() and row.taints.items() <= tolerations.items())
+        matching = (row for row in fitting if matches(envelope.node_affinity, row.labels) and None not in _offers(row, envelope))
+        return (row.peer for row in matching if is_among(row, named) and (not envelope.vouched_labels or is_vouched(row)))
+
+    asked = (named, labels, tolerations, envelope.node_affinity, envelope.datasets, envelope.vouched_labels)
+    return set(rows.derived(("selected", repr(asked)), lambda: frozenset(select())))
 
 
 def is_vouched(row: NodeRow) -> bool:
