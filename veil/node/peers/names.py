@@ -35,7 +35,7 @@ LISTED_S = 2.0
 
 
 @dataclass(frozen=True, slots=True)
-class Written:
+class NamespaceNames:
     """Holds what there is in a namespace, by its objects."""
 
     name: str = ""
@@ -49,7 +49,7 @@ class Written:
 class _Known:
     """Holds what was worked out of one namespace, and what has changed since."""
 
-    written: Written = field(default_factory=Written)
+    written: NamespaceNames = field(default_factory=NamespaceNames)
     read_s: float = -math.inf
     is_outdated: bool = True
     policy_ids: list[ObjectId] = field(default_factory=list)
@@ -148,7 +148,7 @@ class KnownNames:
         )
         return before if before is not None and before[0] == service else (service, encode(service))
 
-    def written(self, namespace: bytes) -> Written:
+    def written(self, namespace: bytes) -> NamespaceNames:
         """Returns what the namespace's objects say, as of LISTED_S ago at most."""
         known = self._known.get(namespace) or self._known.setdefault(namespace, _Known())
         if self._clock.monotonic_s() - known.read_s >= LISTED_S:
@@ -161,7 +161,7 @@ class KnownNames:
             known.read_s, known.is_outdated, known.policy_ids = self._clock.monotonic_s(), False, policy_ids
         return known.written
 
-    def _read(self, namespace: bytes, policy_ids: list[ObjectId]) -> Written:
+    def _read(self, namespace: bytes, policy_ids: list[ObjectId]) -> NamespaceNames:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
         workloads, services, policies = (self._objects(kind, namespace) for kind in ("Workload", "Service", "NetworkPolicy"))
         name = next((str(one["metadata"]["namespace"]) for one in (*workloads.values(), *services.values())), "")
@@ -169,7 +169,7 @@ class KnownNames:
         here = {object_id(one["metadata"]["namespace"], called) for called, one in policies.items()}
         unread: list[Obj] = [{"metadata": {"name": "", "namespace": name}, "spec": {}} for of in policy_ids if of not in here]
         is_open = opens_unlisted(self._store.find("Namespace", "", name))
-        return Written(
+        return NamespaceNames(
             name=name,
             services=found,
             faults={

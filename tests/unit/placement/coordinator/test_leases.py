@@ -7,7 +7,7 @@ import pytest
 from msgspec import structs
 
 from tests.unit.placement.simulator.doubles import DiceRandom
-from veil.errors import ConfigInvalid
+from veil.errors import ConfigInvalid, SignatureInvalid
 from veil.placement import reasons
 from veil.placement.coordinator.appends import ShardAppends, WaitingLeaf
 from veil.placement.coordinator.backlog import Backlog
@@ -142,6 +142,21 @@ def test_a_lease_lives_by_renewals_and_ends_by_silence(table):
     assert leases.expired() == []
     local.liveness.dead.add(table.peers[3])
     assert leases.expired() == [ReplicaKey(table.workload.id, 1, 0)]
+
+
+def test_a_renewal_that_was_verified_before_vouches_for_nothing_else(table):
+    local, holder = table.local(table.coordinator), table.peers[3]
+    leases, bound = LeaseTable(local), landed(table, local, leaf_of(table))
+    signed = table.local(3).sign(renew_of(table, bound))
+    for _ in range(3):
+        assert leases.heard(holder, leases.opened(holder, signed))
+    assert leases.repeats == 2
+    for sender, forged in ((table.peers[2], signed), (holder, structs.replace(signed, signature=bytes(64)))):
+        with pytest.raises(SignatureInvalid):
+            leases.opened(sender, forged)
+    assert not leases.heard(holder, renew_of(table, structs.replace(bound, proof=(bytes(32),))))
+    table.view.append(table.shard, 1, bytes(32), sender=f"operator-{table.coordinator}")
+    assert not leases.heard(holder, leases.opened(holder, signed)), "a reorg has replaced its append"
 
 
 def test_a_silent_node_that_is_alive_is_given_more_time_but_not_forever(table):
