@@ -274,7 +274,7 @@ class Coordinator:
         acting, appends = self.shards.is_acting(shard), self._appends.get(shard)
         if appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
-        if self.leases.heard(sender, renew) and acting:
+        if (heard := self.leases.heard(sender, renew)) and acting:
             self._forget(key, moving=renew.moving)
             self._conditions.forget(key)
             if renew.status.reason != reasons.WAITING_FOR_KEY:
@@ -284,7 +284,7 @@ class Coordinator:
             self.takeovers.places.renewed(renew)
             if renew.status.reason == reasons.STOPPED and self._pools.ended(key):
                 self.set_wanted(self._wanted)
-        return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0))
+        return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0), heard=heard)
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
         """Takes an append's outcome: ``appended``, ``conflict``, ``unknown``, or ``unwritten`` (this disk took no data)."""
