@@ -73,7 +73,7 @@ MEANS = {
 }
 
 _LINE = re.compile(
-    r"^(\S+ \S+) \S+ +veil\.placement\.[\w.]+: round ([0-9a-f]{8})(?: (\w+)|: \d+ of \d+ (taken))(?: in ([\d.]+) s)?"
+    r"^(\S+ \S+) \S+ +veil\.placement\.[\w.]+: round ([0-9a-f]{8})(?: (\w+)|: \d+ of \d+ accepted)(?: in ([\d.]+) s)?"
 )
 _LAST = {"checked", "evaluated", "released", "taken", "bound"}
 """Steps that several nodes take: the last one counts. Of the others there is one, or the first counts."""
@@ -147,13 +147,13 @@ def read_steps(lines: Iterator[str]) -> Iterator[tuple[float, str, str, float]]:
     """Unix seconds, round, step, and what an evaluation took (0 for other steps), of a node's log lines that tell one."""
     for line in lines:
         if found := _LINE.match(line):
-            stamp, round, step, taken, took_s = found.groups()
+            stamp, round, step, took_s = found.groups()
             at_s = datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S,%f").astimezone().timestamp()
-            yield at_s, round, step or taken, float(took_s or 0.0)
+            yield at_s, round, step or "taken", float(took_s or 0.0)
 
 
-def take_steps(trial: Trial, told: Sequence[tuple[float, str, str, float]]) -> bool:
-    """Fill ``trial`` with the steps of its last round; False when a step is missing."""
+def take_steps(trial: Trial, told: Sequence[tuple[float, str, str, float]]) -> list[str]:
+    """Fills ``trial`` with the steps of its last round, and returns those that are missing."""
     within = [one for one in told if trial.began_s <= one[0] <= trial.at_s["running"]]
     rounds = [round for _, round, step, _ in within if step == "opened"]
     for at_s, round, step, took_s in within:
@@ -161,7 +161,7 @@ def take_steps(trial: Trial, told: Sequence[tuple[float, str, str, float]]) -> b
             known = trial.at_s.get(step)
             trial.at_s[step] = at_s if known is None else max(known, at_s) if step in _LAST else min(known, at_s)
             trial.evaluation_s = max(trial.evaluation_s, took_s)
-    return all(step in trial.at_s for step in STEPS)
+    return [step for step in STEPS if step not in trial.at_s]
 
 
 class Cluster:
@@ -277,9 +277,13 @@ async def measure(replicas: int = 1, rounds: int = 10, runtime: str = "") -> Fig
         async with cluster.api() as api:
             trials = [await _try_once(cluster, api, f"round-{number}", replicas) for number in range(rounds + 1)][1:]
         told = cluster.told()
-    whole = [trial for trial in trials if take_steps(trial, told)]
+    missing = [take_steps(trial, told) for trial in trials]
+    whole = [trial for trial, steps in zip(trials, missing, strict=True) if not steps]
     if not whole:
-        raise NodeUnavailable("no round was told in full by the nodes' logs", hint="run it with fewer other things at once")
+        raise NodeUnavailable(
+            f"no round is complete in the nodes' logs: the last one lacks {', '.join(missing[-1])}",
+            hint="compare the steps that nodes log with STEPS of bench/rounds.py",
+        )
     steps = [trial.steps_s() for trial in whole]
     middle, cores = statistics.median, len(os.sched_getaffinity(0))
     return Figure(

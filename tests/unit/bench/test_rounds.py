@@ -1,8 +1,14 @@
 """What the bench reads out of nodes' logs: which step of which round, and which node's counts."""
 
+import logging
 from datetime import datetime
+from pathlib import Path
+
+import pytest
 
 from bench.rounds import STEPS, Trial, read_steps, take_steps
+from tests.unit.placement.simulator.cluster import Cluster
+from veil.node.log_lines import TEXT
 
 LOGS = """\
 2026-01-02 03:04:05,000 INFO    veil.placement.coordinator.round: round 11111111 opened
@@ -15,7 +21,7 @@ LOGS = """\
 2026-01-02 03:04:07,200 INFO    veil.placement.service: round 2a2a2a2a evaluated in 0.90 s
 2026-01-02 03:04:07,210 INFO    veil.placement.committee.member: round 2a2a2a2a released
 2026-01-02 03:04:07,220 INFO    veil.placement.coordinator.round: round 2a2a2a2a decided
-2026-01-02 03:04:07,300 INFO    veil.placement.winner.candidate: round 2a2a2a2a: 1 of 1 taken
+2026-01-02 03:04:07,300 INFO    veil.placement.winner.candidate: round 2a2a2a2a: 1 of 1 accepted
 2026-01-02 03:04:07,400 INFO    veil.placement.coordinator.coordinator: round 2a2a2a2a appended
 2026-01-02 03:04:07,450 INFO    veil.placement.winner.holdings: round 2a2a2a2a bound
 2026-01-02 03:04:09,000 INFO    veil.placement.coordinator.round: round 33333333 opened
@@ -32,7 +38,7 @@ def trial() -> Trial:
 
 def test_the_slowest_node_counts_and_other_rounds_do_not() -> None:
     one = trial()
-    assert take_steps(one, list(read_steps(iter(LOGS))))
+    assert take_steps(one, list(read_steps(iter(LOGS)))) == []
     assert round(one.round_s, 3) == 1.4
     assert round(one.apply_s, 3) == 2.5
     assert one.evaluation_s == 0.9
@@ -42,5 +48,15 @@ def test_the_slowest_node_counts_and_other_rounds_do_not() -> None:
     assert round(sum(taken.values()), 3) == 2.5
 
 
-def test_a_round_of_which_a_step_was_not_told_is_left_out() -> None:
-    assert not take_steps(trial(), [one for one in read_steps(iter(LOGS)) if one[2] != "released"])
+def test_a_step_that_no_node_logged_is_named() -> None:
+    assert take_steps(trial(), [one for one in read_steps(iter(LOGS)) if one[2] != "released"]) == ["released"]
+
+
+@pytest.mark.looptime
+async def test_nodes_log_every_step_that_the_bench_reads(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO, "veil")
+    async with Cluster(tmp_path) as cluster:
+        await cluster.all_bound(await cluster.apply("web", 1))
+        await cluster.until(lambda: "appended" in caplog.text)
+    one = Trial(0.0, {"admitted": 0.0, "running": float("inf")})
+    assert take_steps(one, list(read_steps(map(logging.Formatter(TEXT).format, caplog.records)))) == []
