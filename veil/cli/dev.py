@@ -7,7 +7,8 @@ from pathlib import Path
 import click
 
 DEFAULT_DIR = Path("~/.veil/dev")
-NODES_MAX = 9
+NODES_MAX = 360
+"""With more nodes, the ports of their sites would overlap."""
 
 _directory = click.option(
     "--dir", "directory", type=click.Path(path_type=Path), default=DEFAULT_DIR, show_default=True, help="the cluster's directory"
@@ -20,7 +21,13 @@ def dev() -> None:
 
 
 @dev.command(short_help="start a new cluster on this machine")
-@click.option("--nodes", type=click.IntRange(1, NODES_MAX), default=3, show_default=True, help="how many nodes to start")
+@click.option(
+    "--nodes",
+    type=click.IntRange(1, NODES_MAX),
+    default=3,
+    show_default=True,
+    help="how many nodes to start; each needs 300 MiB of free memory, and the first five are the committee",
+)
 @click.option(
     "--runtime",
     type=click.Choice(["containerd", "process"]),
@@ -38,7 +45,7 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
     """
     from veil.dev.down import down as take_down
     from veil.dev.layout import Layout
-    from veil.dev.needed import check_machine
+    from veil.dev.needed import check_machine, check_memory
     from veil.dev.steps import Steps
     from veil.dev.up import DevPlan
     from veil.dev.up import up as bring_up
@@ -46,6 +53,7 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
     layout, steps = Layout(directory.expanduser().resolve()), Steps()
     if replace and layout.record.exists():
         check_machine(runtime)
+        check_memory(nodes, replaced=layout.load())
         take_down(layout, steps)
     asyncio.run(bring_up(layout, DevPlan(nodes=nodes, runtime=runtime, capture=capture), steps))
 

@@ -1,4 +1,4 @@
-"""The ceremony of a development cluster: all its nodes are the committee, a majority decrypts."""
+"""The ceremony of a development cluster: its first nodes are the committee, a majority of which decrypts."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -16,6 +16,9 @@ from veil.wire.codec import digest
 from veil.wire.nodes import KeyEpoch
 
 FIRST_EPOCH = Epoch(1)
+COMMITTEE_MAX = 5
+"""Every member checks every node's pads, and four of five evaluate each decision on the same cores."""
+
 SIZES = (4, 8, 16)
 """Places of the largest circuit, by how many nodes there are: with room for some that join."""
 
@@ -33,13 +36,16 @@ def sizes_for(nodes: int) -> tuple[int, ...]:
     return tuple(size for place, size in enumerate(SIZES) if place == 0 or SIZES[place - 1] < nodes)
 
 
-async def run_dev_ceremony(directories: Mapping[PeerId, Path]) -> DevEpoch:
-    """A majority of all nodes, parameters ``plain``: for development, as the epoch itself says.
+def plan_for(nodes: int) -> KeyPlan:
+    """Returns the plan for so many nodes. Its parameters are ``plain``: for development, as the epoch itself says."""
+    members = min(nodes, COMMITTEE_MAX)
+    return KeyPlan(members=members, threshold=members // 2 + 1, parameters="plain", candidates=sizes_for(nodes))
 
-    Each node gets a one-time key in its directory, as from `veil key classes`.
-    """
-    committee = list(directories)
-    plan = KeyPlan(threshold=len(committee) // 2 + 1, parameters="plain", candidates=sizes_for(len(committee)))
+
+async def run_dev_ceremony(directories: Mapping[PeerId, Path], plan: KeyPlan | None = None) -> DevEpoch:
+    """Deals keys to the first nodes. Each of them gets a one-time key in its directory, as from `veil key classes`."""
+    plan = plan or plan_for(len(directories))
+    committee = list(directories)[: plan.members]
     result = await hold_ceremony(
         FIRST_EPOCH,
         committee,
@@ -47,7 +53,7 @@ async def run_dev_ceremony(directories: Mapping[PeerId, Path]) -> DevEpoch:
         circuits=plan.circuits,
         parameters=plan.parameters,
         encoding=plan.encoding,
-        one_time_keys={peer: SealingKeys(directory).make(FIRST_EPOCH) for peer, directory in directories.items()},
+        one_time_keys={peer: SealingKeys(directories[peer]).make(FIRST_EPOCH) for peer in committee},
     )
     epoch, blobs = publication(result, committee)
     return DevEpoch(epoch, blobs)

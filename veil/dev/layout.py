@@ -18,7 +18,7 @@ from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 SOCKET_PATH_MAX_BYTES = 107
 """What Linux takes for a unix socket's path."""
 
-_LONGEST_SOCKET = "nodes/node-99/containerd/state/containerd.sock.ttrpc"
+_LONGEST_SOCKET = "nodes/node-{}/containerd/state/containerd.sock.ttrpc"
 
 
 @dataclass(slots=True, kw_only=True)
@@ -90,9 +90,9 @@ class Layout:
     def containerd(self, name: str) -> Path:
         return self.node(name) / "containerd"
 
-    def check(self) -> None:
-        """Raises LimitExceeded when sockets below ``root`` could not be bound."""
-        longest = len(str(self.root / _LONGEST_SOCKET).encode())
+    def check(self, nodes: int) -> None:
+        """Raises LimitExceeded when the sockets of so many nodes, or of 99, could not be bound below ``root``."""
+        longest = len(str(self.root / _LONGEST_SOCKET.format(max(nodes, 99))).encode())
         if longest > SOCKET_PATH_MAX_BYTES:
             raise LimitExceeded(
                 f"{self.root}: socket paths below it would have {longest} bytes", hint="give a shorter directory with --dir"

@@ -1,12 +1,22 @@
 """What a development cluster needs of its machine. Looked for before anything is made, and what is missing is named together."""
 
 from collections.abc import Callable
+from pathlib import Path
 
+import psutil
+
+from veil.agent.machine.capacity import measure_machine
 from veil.chain.devchain import find_anvil
-from veil.errors import ConfigInvalid, VeilError
+from veil.dev.layout import ClusterRecord
+from veil.dev.nodes import runs
+from veil.errors import ConfigInvalid, LimitExceeded, VeilError
 from veil.fhe.evaluation import installed
 from veil.runtime.daemon import available
 from veil.runtime.images.busybox import find_busybox
+
+MIB = 1 << 20
+NODE_BYTES = 300 * MIB
+"""What a node takes with its containerd, and with a few small containers."""
 
 
 def check_machine(runtime: str) -> None:
@@ -17,6 +27,23 @@ def check_machine(runtime: str) -> None:
         raise missing[0]
     if missing:
         raise ConfigInvalid("\n".join(("this machine lacks what a development cluster needs", *map(_line, missing))))
+
+
+def check_memory(nodes: int, *, replaced: ClusterRecord | None = None) -> None:
+    """Raises LimitExceeded, which says how many nodes fit. The running nodes of ``replaced`` count as gone."""
+    freed = sum(runs(replaced, node.name) for node in replaced.nodes) if replaced else 0
+    free_bytes = _free_bytes() + freed * NODE_BYTES
+    if nodes > (fit := free_bytes // NODE_BYTES):
+        raise LimitExceeded(
+            f"this machine has memory for {fit} nodes, not for {nodes}: "
+            f"{free_bytes // MIB} MiB are free, and a node needs {NODE_BYTES // MIB} MiB",
+            hint=f"give --nodes {fit} or fewer, or end other programs" if fit else "end other programs",
+        )
+
+
+def _free_bytes() -> int:
+    """Returns no more than the limit of this process's cgroup."""
+    return min(psutil.virtual_memory().available, measure_machine(Path("/")).memory_bytes)
 
 
 def _check_containerd() -> None:

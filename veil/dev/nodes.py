@@ -19,6 +19,8 @@ from veil.runtime.images.busybox import load_busybox
 
 CONTAINERD_NAMESPACE = "veil"
 READY_TIMEOUT_S = 120.0
+READY_NODES = 6
+"""More nodes than these get more time in proportion: they start side by side on the same cores."""
 POLL_S = 0.2
 HOST_PORTS = "80,443,1024-65535"
 """What every workload may have of this machine, unless node.env says something else: all nodes are one person's. Below 1024 only
@@ -87,7 +89,8 @@ async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection
     """Until all of its conditions are met, ``but`` these. Raises NodeUnavailable with those that are not."""
     missing = "the API does not answer"
     log_file = Path(node.directory) / "node.log"
-    deadline = asyncio.get_running_loop().time() + READY_TIMEOUT_S
+    timeout_s = READY_TIMEOUT_S * max(1.0, len(record.nodes) / READY_NODES)
+    deadline = asyncio.get_running_loop().time() + timeout_s
     async with api_of(node) as api:
         while asyncio.get_running_loop().time() < deadline:
             if not runs(record, node.name):
@@ -104,4 +107,4 @@ async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection
             except (NodeUnavailable, NotFound):
                 pass
             await asyncio.sleep(POLL_S)
-    raise NodeUnavailable(f"{node.name} is not ready after {READY_TIMEOUT_S:.0f} s: {missing}", hint=f"see {log_file}")
+    raise NodeUnavailable(f"{node.name} is not ready after {timeout_s:.0f} s: {missing}", hint=f"see {log_file}")

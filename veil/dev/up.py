@@ -3,21 +3,23 @@
 import asyncio
 import hashlib
 import os
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from veil.ceremony.keyplan import KeyPlan
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import CORE_NAMESPACES
-from veil.config import write_settings
+from veil.config import MeshLimits, write_settings
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.keys import publish_epoch, run_dev_ceremony
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
-from veil.dev.needed import check_machine
+from veil.dev.needed import check_machine, check_memory
 from veil.dev.nodes import CONTAINERD_NAMESPACE, api_of, containerd_of, start_containerd, start_node, wait_ready
 from veil.dev.processes import is_alive, record_of
 from veil.dev.steps import Steps
@@ -45,6 +47,10 @@ class DevPlan:
     nodes: int
     runtime: str
     capture: bool = False
+    keys: KeyPlan | None = None
+    """None for development keys."""
+    settings: Callable[[str], Mapping[str, str]] = lambda _name: {}
+    """Returns the settings of a node, by its name, that replace those of a development cluster."""
 
 
 @dataclass(slots=True)
@@ -73,7 +79,8 @@ async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
         )
         for member in members
     ]
-    ceremony = asyncio.create_task(run_dev_ceremony({member.identity.peer_id: member.directory for member in members}))
+    directories = {member.identity.peer_id: member.directory for member in members}
+    ceremony = asyncio.create_task(run_dev_ceremony(directories, plan.keys))
     try:
         with steps.step("chain and registry"):
             admin = await _chain(layout, record, members)
@@ -101,7 +108,7 @@ async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
 
 
 def _check(layout: Layout, plan: DevPlan, steps: Steps) -> None:
-    layout.check()
+    layout.check(plan.nodes)
     known = layout.load()
     if known is not None:
         living = sum(is_alive(process) for process in known.processes)
@@ -116,6 +123,7 @@ def _check(layout: Layout, plan: DevPlan, steps: Steps) -> None:
             hint="give a directory of its own with --dir",
         )
     check_machine(plan.runtime)
+    check_memory(plan.nodes)
     if plan.runtime == "process":
         steps.note(
             "NOT ISOLATED: containers are plain processes of this machine, with your rights. For trying out only.",
@@ -172,9 +180,9 @@ async def _register(record: ClusterRecord, members: list[_Member], admin: Regist
         await admin.approve_node(member.identity.peer_id)
 
 
-def _subnet(directory: Path) -> IPv4Network:
-    """Another one for each node's directory: the nodes are on one machine, and maybe other clusters too."""
-    first, second = hashlib.sha256(bytes(directory.resolve())).digest()[:2]
+def subnet_of(layout: Layout, number: int) -> IPv4Network:
+    """Returns a node's subnet. Those of a cluster follow each other, from a place that depends on the cluster's directory."""
+    first, second = divmod(int.from_bytes(hashlib.sha256(bytes(layout.root.resolve())).digest()[:2]) + number, 256)
     return IPv4Network(f"10.{SUBNETS_FROM + first % SUBNETS_FROM}.{second}.0/24")
 
 
@@ -196,20 +204,22 @@ def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _M
         "VEIL_REGISTRY_HOSTS": "*",
     }
     if plan.runtime == "containerd":
-        daemon = containerd_of(layout, member.name)
+        daemon, number = containerd_of(layout, member.name), int(member.name.rpartition("-")[2])
         settings |= {
             "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
             "VEIL_CONTAINERD_NAMESPACE": CONTAINERD_NAMESPACE,
             "VEIL_CONTAINERD_SNAPSHOTTER": daemon.snapshotter,
             "VEIL_RUNC_ROOT": str(daemon.runc_root),
             "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
-            "VEIL_NETWORK_SUBNET": str(_subnet(member.directory)),
+            "VEIL_NETWORK_SUBNET": str(subnet_of(layout, number)),
             "VEIL_SERVICES_LISTEN": "127.0.0.1:0",
-            "VEIL_SITE_PORTS": ",".join(str(port + int(member.name.rpartition("-")[2])) for port in SITE_PORTS),
+            "VEIL_SITE_PORTS": ",".join(str(port + number) for port in SITE_PORTS),
         }
+    if plan.nodes > MeshLimits().handshake_burst // 2:  # all nodes dial from one address
+        settings["VEIL_MESH_HANDSHAKE_BURST"] = str(2 * plan.nodes)
     if plan.capture:
         settings["VEIL_MESH_CAPTURE"] = str(member.directory / "capture.bin")
-    write_settings(member.directory, settings)
+    write_settings(member.directory, {**settings, **plan.settings(member.name)})
     start_node(layout, record, member.name)
 
 

@@ -69,14 +69,20 @@ def test_a_record_that_is_none_is_said_to_be(layout: Layout, text: str) -> None:
 
 def test_a_directory_too_deep_for_sockets_is_refused_at_once() -> None:
     room = SOCKET_PATH_MAX_BYTES - len("/nodes/node-99/containerd/state/containerd.sock.ttrpc")
-    Layout(Path("/" + "d" * (room - 1))).check()
+    Layout(Path("/" + "d" * (room - 1))).check(3)
+    with pytest.raises(LimitExceeded):
+        Layout(Path("/" + "d" * (room - 1))).check(100)
     with pytest.raises(LimitExceeded) as caught:
-        Layout(Path("/" + "d" * room)).check()
+        Layout(Path("/" + "d" * room)).check(3)
     assert "--dir" in caught.value.hint
 
 
+def test_no_two_nodes_have_the_same_subnet(layout: Layout) -> None:
+    assert len({up_module.subnet_of(layout, number) for number in range(1, 361)}) == 360
+
+
 async def test_a_directory_with_anything_in_it_is_not_taken(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Layout, "check", lambda self: None)
+    monkeypatch.setattr(Layout, "check", lambda self, nodes: None)
     plan, steps = DevPlan(nodes=1, runtime="process"), Steps()
     (layout.root / "thesis.tex").write_text("years of work")
     with pytest.raises(ConfigInvalid, match="not empty"):
@@ -271,7 +277,7 @@ def test_status_is_for_people_and_for_scripts(layout: Layout, capsys: Veil) -> N
 
 
 @pytest.mark.parametrize(
-    "arguments", [["up", "--nodes", "0"], ["up", "--nodes", "10"], ["up", "--runtime", "magic"], ["sideways"]]
+    "arguments", [["up", "--nodes", "0"], ["up", "--nodes", "361"], ["up", "--runtime", "magic"], ["sideways"]]
 )
 def test_what_cannot_be_meant_is_refused_with_a_hint(arguments: list[str], capsys: Veil) -> None:
     assert run(["dev", *arguments]) == 1

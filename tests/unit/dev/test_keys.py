@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.dev.keys import sizes_for
+from veil.dev.keys import plan_for, sizes_for
 
 
 @pytest.mark.parametrize(
@@ -11,3 +11,9 @@ from veil.dev.keys import sizes_for
 )
 def test_the_smallest_sizes_that_take_all_nodes(nodes: int, sizes: tuple[int, ...]) -> None:
     assert sizes_for(nodes) == sizes
+
+
+@pytest.mark.parametrize(("nodes", "members", "threshold"), [(1, 1, 1), (3, 3, 2), (5, 5, 3), (6, 5, 3), (70, 5, 3)])
+def test_the_committee_stops_growing_at_five(nodes: int, members: int, threshold: int) -> None:
+    plan = plan_for(nodes)
+    assert (plan.members, plan.threshold, plan.candidates) == (members, threshold, sizes_for(nodes))

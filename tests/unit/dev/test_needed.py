@@ -1,13 +1,15 @@
 """What a machine lacks for a development cluster is said before anything is made, and all at once."""
 
+import os
 from pathlib import Path
 
 import pytest
 
 from veil.cli.main import run
 from veil.dev import needed
-from veil.dev.layout import ClusterRecord, Layout
-from veil.errors import ConfigInvalid, ImageUnavailable
+from veil.dev.layout import ClusterRecord, Layout, NodeRecord
+from veil.dev.processes import record_of
+from veil.errors import ConfigInvalid, ImageUnavailable, LimitExceeded
 from veil.fhe.evaluation import installed
 
 
@@ -55,3 +57,23 @@ def test_the_cluster_that_is_to_be_replaced_stays_where_no_other_could_come(
     monkeypatch.setattr(needed, "find_busybox", lacks_busybox)
     assert run(["dev", "up", "--replace", "--dir", str(layout.root)]) != 0
     assert layout.record.exists()
+
+
+def test_too_many_nodes_are_refused_with_the_number_that_fits(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(Layout, "check", lambda self, nodes: None)
+    monkeypatch.setattr(needed, "_free_bytes", lambda: 25 * needed.NODE_BYTES - 1)
+    needed.check_memory(24)
+    assert run(["dev", "up", "--nodes", "25", "--dir", str(tmp_path / "c")]) != 0
+    assert "memory for 24 nodes" in capsys.readouterr().err
+    assert not (tmp_path / "c").exists()
+
+
+def test_the_running_nodes_of_a_cluster_that_is_replaced_make_room(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(needed, "_free_bytes", lambda: needed.NODE_BYTES)
+    nodes = [NodeRecord(name=name, peer_id="", operator="", directory="") for name in ("node-1", "node-2")]
+    old = ClusterRecord(runtime="process", nodes=nodes, processes=[record_of("node-1/node", os.getpid())])
+    needed.check_memory(2, replaced=old)
+    with pytest.raises(LimitExceeded, match="memory for 2 nodes"):
+        needed.check_memory(3, replaced=old)
