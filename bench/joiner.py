@@ -1,11 +1,14 @@
 """Adds a node to a development cluster after its ceremony, so that it is in no committee. ``veil dev down`` removes it too."""
 
+from collections.abc import Mapping
+
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import ENV_FILE, read_env_file, write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.nodes import start_containerd, start_node, wait_ready
+from veil.dev.up import SITE_PORTS, subnet_of
 from veil.identity import Identity, peer_id_text
 from veil.types import Address
 from veil.wire.nodes import prove_possession
@@ -14,6 +17,22 @@ from veil.wire.nodes import prove_possession
 async def add_node(layout: Layout) -> str:
     """Returns its name once it is ready. It has the first node's settings, and a containerd of its own."""
     record = layout.existing()
+    node = await register_node(layout, record)
+    daemon = await start_containerd(layout, record, node.name)
+    own = {
+        "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
+        "VEIL_RUNC_ROOT": str(daemon.runc_root),
+        "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
+        "VEIL_NETWORK_SUBNET": str(subnet_of(layout, len(record.nodes))),
+        "VEIL_SITE_PORTS": ",".join(str(port + len(record.nodes)) for port in SITE_PORTS),
+    }
+    start_joiner(layout, record, node, own)
+    await wait_ready(record, node)
+    return node.name
+
+
+async def register_node(layout: Layout, record: ClusterRecord) -> NodeRecord:
+    """Makes the directory and keys of one more node, and has it registered and approved."""
     name = f"node-{len(record.nodes) + 1}"
     directory = layout.node(name)
     directory.mkdir(mode=0o700)
@@ -24,20 +43,14 @@ async def add_node(layout: Layout) -> str:
     record.nodes.append(node)
     layout.save(record)
     await _register(layout, record, identity, operator)
-    daemon = await start_containerd(layout, record, name)
-    own = {
-        "VEIL_NODE_NAME": name,
-        "VEIL_NODE_PEERID": node.peer_id,
-        "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
-        "VEIL_RUNC_ROOT": str(daemon.runc_root),
-        "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
-        "VEIL_NETWORK_SUBNET": f"10.128.{identity.peer_id[-1]}.0/24",  # beyond those of `veil dev up`
-        "VEIL_SITE_PORTS": "8090,8450",
-    }
-    write_settings(directory, read_env_file(layout.node(record.nodes[0].name) / ENV_FILE) | own)
-    start_node(layout, record, name)
-    await wait_ready(record, node)
-    return name
+    return node
+
+
+def start_joiner(layout: Layout, record: ClusterRecord, node: NodeRecord, own: Mapping[str, str]) -> None:
+    """Starts a registered node with the first node's settings, except for its ``own``."""
+    first = read_env_file(layout.node(record.nodes[0].name) / ENV_FILE)
+    write_settings(layout.node(node.name), {**first, "VEIL_NODE_NAME": node.name, "VEIL_NODE_PEERID": node.peer_id, **own})
+    start_node(layout, record, node.name)
 
 
 async def _register(layout: Layout, record: ClusterRecord, identity: Identity, operator: LocalSigner) -> None:

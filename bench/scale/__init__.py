@@ -1,0 +1,1 @@
+"""What a larger cluster does under load: ``python -m bench.scale``."""
