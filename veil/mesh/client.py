@@ -193,12 +193,17 @@ class LibP2PMesh:
         # A file that was changed is removed by the first read, and fetched like one that was never here.
         with contextlib.suppress(NotFound, DigestMismatch):
             return await self._read(digest)
-        alive = [member.peer for member in self._members.values() if member.state is PeerState.ALIVE]
-        wanted = [peer for peer in (list(sources) or alive) if peer in self._addresses]
+        wanted = [peer for peer in sources or self._search_order() if peer in self._addresses]
         call = next(self._numbers)
         head = FetchBlob(call=call, digest=digest, sources=tuple(wanted), deadline_ms=_milliseconds(deadline_s))
         await self._call(call, head, b"", deadline_s)
         return await self._read(digest)
+
+    def _search_order(self) -> list[PeerId]:
+        """Returns the living members from a random one on, so that a search that ran out of time asks others next time."""
+        alive = [member.peer for member in self._members.values() if member.state is PeerState.ALIVE]
+        first = int.from_bytes(self._random.bytes(4)) % max(1, len(alive))
+        return alive[first:] + alive[:first]
 
     async def _read(self, digest: Digest) -> bytes:
         if self._store.size_of(digest) <= READ_AT_ONCE_MAX_BYTES:

@@ -10,6 +10,8 @@ from veil.types import Digest, PeerId
 REQUEST_MAX_BYTES = 4 * 1024 * 1024
 BLOB_MAX_BYTES = 512 * 1024 * 1024
 METADATA_MAX_BYTES = 256
+RATE_MIN_BYTES_PER_S = 64 * 1024
+"""A transfer that is slower on the whole is ended: a peer that dribbles would hold its stream, and our file, for ever."""
 
 Handler = Callable[[PeerId, bytes], Awaitable[bytes]]
 """Serves one request: the authenticated sender and its bytes; gives back the reply's bytes."""

@@ -1,10 +1,11 @@
 """Fetches the parts of a workload that are not on the chain by its envelope's digests, and opens them where this node may."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
+from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.store.rows import DeletedRow
@@ -28,6 +29,7 @@ class _Named(NamedTuple):
 class Contents:
     """Fetches bodies and sealed parts, verified by digest; opened parts are kept in memory only.
 
+    It asks the namespace's home nodes first, and fetches a sealed part only where it may open it.
     What it has opened or was lent counts only for that life of the namespace.
     """
 
@@ -36,7 +38,7 @@ class Contents:
         self._identity = identity
         self._projection = projection
         self._bodies: dict[Digest, Body] = {}
-        self._parts: dict[_Named, bytes | None] = {}
+        self._parts: dict[_Named, bytes] = {}
         self._keys: dict[_Named, Secret | None] = {}
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
         self.lendings = 0
@@ -48,9 +50,13 @@ class Contents:
             return None
         digest = Digest(envelope.body)
         if digest not in self._bodies:
-            self._bodies[digest] = decode(await _fetch(self._mesh, digest), Body, max_bytes=BODY_MAX_BYTES)
+            self._bodies[digest] = decode(await _fetch(self._mesh, digest, self._homes(envelope)), Body, max_bytes=BODY_MAX_BYTES)
             _bound(self._bodies)
         return self._bodies[digest]
+
+    async def annex(self, envelope: Envelope) -> Annex | None:
+        """Returns what :func:`fetch_annex` does."""
+        return await fetch_annex(self._mesh, envelope, self._homes(envelope))
 
     async def resources(self, envelope: Envelope) -> Resources | None:
         """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
@@ -92,6 +98,8 @@ class Contents:
         """Returns the key to an object's sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
         named = self._named(envelope, digest)
         if named not in self._keys:
+            if not self.may_be_home(envelope) and not await self._mesh.has(digest):
+                return None
             part = await self._sealed(envelope, digest)
             try:
                 self._keys[named] = home_key(part, self._identity, named.life)
@@ -116,6 +124,14 @@ class Contents:
         """True if a home node lent this node a key to one of the envelope's sealed parts."""
         return any(self._lent_key(self._named(envelope, Digest(one))) for one in (envelope.resources, envelope.template))
 
+    def may_be_home(self, envelope: Envelope) -> bool:
+        """True on a home node of the object's namespace, and on every node while the registry names none."""
+        homes = self._homes(envelope)
+        return not homes or self._identity.peer_id in homes
+
+    def _homes(self, envelope: Envelope) -> tuple[PeerId, ...]:
+        return self._projection.namespace(envelope.object_id[:16]).homes
+
     def _named(self, envelope: Envelope, digest: Digest) -> _Named:
         return _Named(envelope.object_id, self._projection.life(envelope.object_id).name, digest)
 
@@ -129,28 +145,29 @@ class Contents:
         named = self._named(envelope, digest)
         if named not in self._parts:
             key = self._lent_key(named) or await self.key(envelope, digest)
-            opened = None if key is None else open_part(await self._sealed(envelope, digest), key)
-            self._parts[named] = opened
+            if key is None:
+                return None
+            self._parts[named] = open_part(await self._sealed(envelope, digest), key)
             _bound(self._parts)
         return self._parts[named]
 
     async def _sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
-        return part_of(await _fetch(self._mesh, digest), envelope.object_id)
+        return part_of(await _fetch(self._mesh, digest, self._homes(envelope)), envelope.object_id)
 
 
-async def fetch_annex(mesh: Mesh, envelope: Envelope) -> Annex | None:
+async def fetch_annex(mesh: Mesh, envelope: Envelope, holders: Collection[PeerId] = ()) -> Annex | None:
     """Returns the annex that ``envelope`` names; None where it names none. Raises MeshUnavailable, Untrusted."""
     if not envelope.annex:
         return None
-    annex = decode(await _fetch(mesh, Digest(envelope.annex)), Annex, max_bytes=BODY_MAX_BYTES)
+    annex = decode(await _fetch(mesh, Digest(envelope.annex), holders), Annex, max_bytes=BODY_MAX_BYTES)
     if annex.object_id != envelope.object_id:
         raise Untrusted(f"the annex that {envelope.kind} {envelope.name} names belongs to another object")
     return annex
 
 
-async def _fetch(mesh: Mesh, digest: Digest) -> bytes:
+async def _fetch(mesh: Mesh, digest: Digest, holders: Collection[PeerId]) -> bytes:
     try:
-        return await mesh.get(digest, deadline_s=FETCH_TIMEOUT_S)
+        return await get_from(mesh, digest, holders, deadline_s=FETCH_TIMEOUT_S)
     except NotFound as error:
         raise MeshUnavailable(f"no reachable member has content {digest.hex()[:16]}") from error
 

@@ -5,7 +5,7 @@ is durable before its first effect is begun, so that no promise leaves the node 
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
 from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
@@ -91,10 +91,15 @@ class FetchContent:
     """Fetches a content by digest.
 
     Machines ask again until they have it: the service asks the mesh at most once at a time, and not within REFETCH_S of a
-    failure.
+    failure. The other fields say where to ask first and for how long; all members are searched after that.
     """
 
     digest: Digest
+    holders: tuple[PeerId, ...] = field(default=(), compare=False)
+    workload: bytes = field(default=b"", compare=False)
+    """The ID of the workload that the content belongs to. Its home nodes and the committee count as holders."""
+    size_bytes: int = field(default=0, compare=False)
+    """About how large the content is; 0 for a small one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from veil.errors import FheUnavailable, VeilError
 from veil.memory import give_back
-from veil.mesh.ports import Mesh
+from veil.mesh.ports import Mesh, PeerState
 from veil.objects.padded import ProvenPad
 from veil.placement.core import Core
 from veil.placement.effects import PADS, AskPads, CheckPads, DropContent, Effects, MakePads
@@ -22,8 +22,8 @@ from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-ASK_S = 2.0
-"""How long to wait for a member's answer, which has a few bytes."""
+ASK_S = 5.0
+"""How long to wait for a member's answer. It has a few bytes, but the member may be checking the batches of many nodes."""
 
 TAKE_S = 5.0
 LOOK_S = 0.1
@@ -92,6 +92,8 @@ class PadWork:
     async def _ask(self, asked: AskPads) -> None:
         """A node asks itself without the mesh."""
         payload = encode(asked.question)
+        if any(member.peer == asked.peer and member.state is PeerState.ALIVE for member in self._mesh.members()):
+            self._core.own_pads.on_seen(asked.peer)
         try:
             if asked.peer == self._local.peer:
                 answer = await self.serve(asked.peer, payload)
@@ -103,6 +105,7 @@ class PadWork:
         except VeilError as error:
             log.debug("%s does not report whether it holds pads: %s", asked.peer.hex()[:16], error.message)
             return
+        self._core.own_pads.on_seen(asked.peer)
         if vouched.held:
             self._perform(self._core.on_pads_held(asked.peer, Digest(asked.question.batch), vouched.voucher))
 

@@ -15,6 +15,7 @@ from veil.chain.ports import Chain
 from veil.errors import Conflict, NotYet, VeilError
 from veil.identity import Identity
 from veil.loops import Backoff
+from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.placement.committee.pads import PadStore
 from veil.placement.coordinator.notes import Noted
@@ -420,7 +421,7 @@ class PlacementService:
                     self._spawn(self._evaluate(effect))
                 case FetchContent() if effect.digest not in self._fetching:
                     self._fetching.add(effect.digest)
-                    self._spawn(self._fetch(effect.digest))
+                    self._spawn(self._fetch(effect))
                 case MakePads() | AskPads() | CheckPads() | DropContent():
                     self._spawn(self._pad_work.do(effect))
                 case Append():
@@ -514,10 +515,12 @@ class PlacementService:
         log.info("round %s evaluated in %.2f s", asked.round.hex()[:8], evaluation.wall_s)
         return evaluation.result
 
-    async def _fetch(self, digest: Digest) -> None:
-        content = None
+    async def _fetch(self, asked: FetchContent) -> None:
+        digest, holders, content = asked.digest, list(asked.holders), None
         try:
-            content = await self._mesh.get(digest, deadline_s=FETCH_DEADLINE_S)
+            if asked.workload:
+                holders += [*self._local.view.homes(ObjectId(asked.workload)), *sorted(self._local.committee())]
+            content = await get_from(self._mesh, digest, holders, deadline_s=FETCH_DEADLINE_S, size_bytes=asked.size_bytes)
         except (VeilError, OSError) as error:
             log.info("content %s: %s", digest.hex()[:16], error)
             await asyncio.sleep(REFETCH_S)

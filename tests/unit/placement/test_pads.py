@@ -19,7 +19,17 @@ from tests.unit.placement.simulator.doubles import (
 )
 from veil.errors import CiphertextInvalid, WireInvalid
 from veil.fhe.encoding import default_encoding
-from veil.placement.committee.pads import CHECKED_MAX, CHECKED_WITHIN_S, WANTED_S, HeldPads, MissingPad, name_of
+from veil.placement.committee.pads import (
+    AT_ONCE,
+    BATCH_BYTES,
+    CHECKED_MAX,
+    CHECKED_WITHIN_S,
+    TURN_S,
+    WANTED_S,
+    HeldPads,
+    MissingPad,
+    name_of,
+)
 from veil.placement.effects import AskPads, CheckPads, DropContent, FetchContent, MakePads
 from veil.placement.local import Local
 from veil.placement.settings import DEV
@@ -221,6 +231,54 @@ def test_a_node_says_what_its_pads_wait_for(pair) -> None:
         pair.own.on_held(peer, batch)
     assert pair.own.problem == ""
     assert OwnPads(local_of(CANDIDATE, pair.clock, encoding=default_encoding())).problem == ""
+
+
+def test_a_node_is_not_ready_while_members_that_run_lack_its_pads(pair) -> None:
+    _, batch, _ = pair.make()
+    for peer in COMMITTEE[:2]:
+        pair.own.on_seen(peer)
+    pair.clock.time_s += 100 * PATIENCE_S
+    pair.own.on_held(COMMITTEE[0], batch)
+    assert pair.own.problem == "too few members of the committee hold this node's pads"
+    pair.own.local.liveness.dead.add(COMMITTEE[1])
+    assert pair.own.problem == "", "the committee can choose no node at all"
+    pair.own.local.liveness.dead.clear()
+    pair.own.on_held(COMMITTEE[1], batch)
+    assert pair.own.problem == "", "the third member is down"
+
+
+def test_a_node_that_waits_long_asks_less_often(pair) -> None:
+    pair.make()
+    questions = 0
+    for _ in range(600):
+        pair.clock.time_s += 1
+        questions += bool(asked(pair.own.tick()))
+    assert 600 / WANTED_S < questions < 60
+
+
+def test_a_batch_is_fetched_from_its_maker_or_else_from_the_other_members(pair) -> None:
+    (fetch,) = pair.ask(CANDIDATE.peer_id, bytes(32))[1]
+    assert (fetch.holders, fetch.size_bytes) == ((CANDIDATE.peer_id,), BATCH_BYTES)
+    pair.member.liveness.dead.add(CANDIDATE.peer_id)
+    assert set(pair.held.tick()[0].holders) == set(COMMITTEE)
+
+
+def test_the_batches_of_many_nodes_are_fetched_in_turn(pair) -> None:
+    batches = [Digest(bytes([number]) * 32) for number in range(4 * AT_ONCE)]
+    makers = [identity_of(10 + number).peer_id for number in range(len(batches))]
+
+    def fetched():
+        return [batches.index(effect.digest) for effect in pair.held.tick()]
+
+    assert sum(len(pair.ask(*one)[1]) for one in zip(makers, batches, strict=True)) == AT_ONCE
+    pair.held.on_content(batches[0], b"content")
+    assert fetched() == list(range(1, AT_ONCE)), "a batch counts until it is checked"
+    pair.held.on_checked(makers[0], batches[0], (b"pad",))
+    pair.held.on_content(batches[1], None)
+    assert fetched() == list(range(1, AT_ONCE + 2)), "a maker that gives nothing loses its turn"
+    pair.clock.time_s += TURN_S
+    assert fetched() == list(range(1, 2 * AT_ONCE + 2)), "and so do slow ones"
+    assert pair.held.look_for(makers[-1], 1, batches[-1]) == [FetchContent(batches[-1])], "a round does not wait"
 
 
 def test_a_node_holds_its_own_pads_without_a_check_and_drops_those_of_before_a_restart(pair) -> None:

@@ -1,7 +1,11 @@
 """Real services over the fake mesh in an epoch with pads: batches are made, fetched, checked and used; a restart begins anew."""
 
+import asyncio
+
 import pytest
 
+from tests.doubles.mesh.faults import Delay
+from tests.doubles.mesh.network import BLOB_GET
 from tests.unit.placement.simulator.cluster import Cluster
 from tests.unit.placement.simulator.doubles import ALL_PADDED, PADDED
 
@@ -22,3 +26,13 @@ async def test_replicas_are_placed_on_differences_also_after_a_restart(tmp_path,
         own = cluster.members[0].service._core.own_pads
         await cluster.until(lambda: any(batch.holders for batch in own._batches))
         assert not {batch.digest for batch in own._batches} & set(before), "pads of before the restart are gone"
+
+
+async def test_pads_come_over_a_slow_line_and_nodes_wait_for_that(tmp_path):
+    cluster = Cluster(tmp_path, encoding=ALL_PADDED)
+    cluster.network.afflict(Delay(protocol=BLOB_GET, leg="reply", delay_s=30.0))
+    async with cluster:
+        await asyncio.sleep(25.0)
+        assert all("too few members" in member.service.pads_problem for member in cluster.members)
+        await cluster.until(lambda: not any(member.service.pads_problem for member in cluster.members))
+        await cluster.all_bound(await cluster.apply("one", 2))

@@ -6,12 +6,10 @@ from contextlib import contextmanager
 import trio
 
 from veil.errors import DeadlineExceeded
+from veil.mesh.ports import RATE_MIN_BYTES_PER_S
 
 STALL_TIMEOUT_S = 10.0
 """A transfer in which nothing moves for so long is over."""
-
-RATE_MIN_BYTES_PER_S = 64 * 1024
-"""And one that is slower than this on the whole: a peer that dribbles would hold its stream, and our file, for ever."""
 
 
 @contextmanager

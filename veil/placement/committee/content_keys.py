@@ -96,10 +96,11 @@ class KeyKeeper:
         self._waiting[wanted, winner, RoundId(opened.round)] = _Granted(opened, winner, request.piece, leaf, until)
         while len(self._waiting) > ROUNDS_HELD_MAX:
             self._waiting.popitem(last=False)
-        return self._serve(wanted)
+        return self._serve(wanted, opened)
 
-    def _serve(self, wanted: Digest) -> Effects:
-        return self.on_content(wanted, self._parts[wanted]) if wanted in self._parts else [FetchContent(wanted)]
+    def _serve(self, wanted: Digest, opened: Open) -> Effects:
+        part = self._parts.get(wanted)
+        return [FetchContent(wanted, workload=opened.object_id)] if part is None else self.on_content(wanted, part)
 
     @property
     def waits_for_chain(self) -> bool:
@@ -115,7 +116,7 @@ class KeyKeeper:
         now = self.local.now()
         for key in [key for key, granted in self._waiting.items() if now > granted.until_s]:
             del self._waiting[key]
-        effects: Effects = [effect for wanted, _, _ in list(self._waiting) for effect in self._serve(wanted)]
+        effects: Effects = [effect for key, one in list(self._waiting.items()) for effect in self._serve(key[0], one.opened)]
         for of, early in list(self._early.items()):
             if now > early.until_s or is_bound(self.local, early.bound, final=True):
                 del self._early[of]

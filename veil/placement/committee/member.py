@@ -375,7 +375,7 @@ class CommitteeMember:
         if demand is None:
             if self.local.now() >= entry.deadline_s:
                 return self._answer(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "no reachable node has the demand"))
-            return [FetchContent(Digest(entry.open.demand))]
+            return [FetchContent(Digest(entry.open.demand), workload=entry.open.object_id)]
         entry.state = RequestState.EVALUATING
         self._reached(entry, "checked")
         if entry.result:

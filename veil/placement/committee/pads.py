@@ -32,6 +32,18 @@ WANTED_MAX = 2
 WANTED_S = 60.0
 """After this a batch that nobody gave is not fetched any more, unless its maker asks again."""
 
+AT_ONCE = 4
+"""So many batches are fetched or wait for their check; the others wait in the order in which their makers asked.
+
+With a new epoch all nodes ask at once, and a batch is in memory until it is checked. A batch that a round needs does not wait.
+"""
+
+TURN_S = 10.0
+"""A fetch that takes longer goes on, but no longer counts against AT_ONCE: a slow maker must not hold the others up."""
+
+BATCH_BYTES = 11_000_000
+"""The size of a batch with its proof, rounded up."""
+
 
 class PadStore(Protocol):
     """Keeps the batches that were checked, by the node that made them."""
@@ -75,6 +87,8 @@ class _Wanted:
     until_s: float
     is_here: bool = False
     """True while the batch is being checked."""
+    turn_ends_s: float | None = None
+    """None while the batch waits for its turn."""
 
 
 class HeldPads:
@@ -91,7 +105,7 @@ class HeldPads:
         """Tells a node whether its batch is held, with a voucher where demands need one; fetches a batch that is not held."""
         batch, parts = Digest(question.batch), self.local.prepared(question.epoch)
         vouches, held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
-        effects = [] if held else self.look_for(sender, question.epoch, batch)
+        effects = [] if held else self.look_for(sender, question.epoch, batch, in_turn=True)
         if not vouches:
             return PadsAnswer(held=held), effects
         voucher = self._voucher(sender, batch) if held else b""
@@ -105,30 +119,48 @@ class HeldPads:
         """Keeps this node's own batch without a proof, and drops what it made before a restart. Raises StorageUnavailable."""
         return [DropContent(one) for one in self._store.put(epoch, self.local.peer, batch, pads)]
 
-    def look_for(self, maker: PeerId, epoch: int, batch: Digest) -> Effects:
-        """Fetches a batch that is not held here; other members may have it, too."""
-        parts = self.local.prepared(epoch)
+    def look_for(self, maker: PeerId, epoch: int, batch: Digest, *, in_turn: bool = False) -> Effects:
+        """Fetches a batch that is not held here, at once unless ``in_turn``."""
+        parts, now = self.local.prepared(epoch), self.local.now()
         if parts is None or not parts.encryptor.uses_pads or self.local.peer not in parts.key_epoch.committee:
             return []
         wanted = self._wanted.get((maker, batch))
-        if wanted is not None:
-            wanted.until_s = self.local.now() + WANTED_S
-            return [] if wanted.is_here else [FetchContent(batch)]
-        if sum(one == maker for one, _ in self._wanted) >= WANTED_MAX or not self._may_check(maker):
-            return []
-        self._wanted[maker, batch] = _Wanted(epoch, self.local.now() + WANTED_S)
-        return [FetchContent(batch)]
+        if wanted is None:
+            if sum(one == maker for one, _ in self._wanted) >= WANTED_MAX or not self._may_check(maker):
+                return []
+            wanted = self._wanted[maker, batch] = _Wanted(epoch, now)
+            self._give_turns()
+        wanted.until_s = now + WANTED_S
+        if wanted.turn_ends_s is None and not in_turn:
+            wanted.turn_ends_s = now + TURN_S
+        return [] if wanted.is_here or wanted.turn_ends_s is None else [self._fetch_of(batch)]
 
     def tick(self) -> Effects:
-        """Asks again for batches that have not come."""
+        """Asks for the batches whose turn it is, and again for those that have not come."""
         now = self.local.now()
         for key in [key for key, one in self._wanted.items() if now > one.until_s and not one.is_here]:
             del self._wanted[key]
-        return [FetchContent(batch) for (_, batch), one in self._wanted.items() if not one.is_here]
+        self._give_turns()
+        begun = (batch for (_, batch), one in self._wanted.items() if not one.is_here and one.turn_ends_s is not None)
+        return [self._fetch_of(batch) for batch in begun]
+
+    def _give_turns(self) -> None:
+        now = self.local.now()
+        busy = sum(one.is_here or (one.turn_ends_s is not None and now < one.turn_ends_s) for one in self._wanted.values())
+        waiting = [one for one in self._wanted.values() if one.turn_ends_s is None and not one.is_here]
+        for one in waiting[: max(0, AT_ONCE - busy)]:
+            one.turn_ends_s = now + TURN_S
+
+    def _fetch_of(self, batch: Digest) -> FetchContent:
+        """Names every node that claims to have made the batch; the other members where all of those are gone."""
+        makers = [maker for maker, named in self._wanted if named == batch and not self.local.liveness.gone(maker)]
+        return FetchContent(batch, tuple(makers or sorted(self.local.committee())), size_bytes=BATCH_BYTES)
 
     def on_content(self, batch: Digest, content: bytes | None) -> Effects:
         effects: Effects = []
         for (maker, named), wanted in self._wanted.items():
+            if named == batch and content is None:
+                wanted.turn_ends_s = self.local.now()
             if named == batch and content is not None and not wanted.is_here:
                 wanted.is_here = True
                 self._checked_s.setdefault(maker, deque(maxlen=CHECKED_MAX)).append(self.local.now())

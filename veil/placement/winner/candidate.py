@@ -294,7 +294,7 @@ class Candidate:
         _trim(self._offers)
         early = self._early.pop(round, {}).values()
         offered.shares = {one.member: one.share for one in early if one.part == found.envelope.resources}
-        return [FetchContent(Digest(found.envelope.resources)), *again]
+        return [FetchContent(Digest(found.envelope.resources), workload=found.object_id), *again]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Takes the sealed part of an offer."""
@@ -336,7 +336,7 @@ class Candidate:
             if self.local.now() >= offered.deadline_s:
                 effects.append(self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE)))
             elif offered.part is None:
-                effects.append(FetchContent(Digest(offered.found.envelope.resources)))
+                effects.append(FetchContent(Digest(offered.found.envelope.resources), workload=offered.found.object_id))
         return effects + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:

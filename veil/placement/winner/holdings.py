@@ -438,7 +438,8 @@ class Holdings:
     def _search_log(self, key: ReplicaKey) -> Effects:
         """Fetches the leaves of appends that may have the replica's."""
         tail = self._tails.of(shard_of(key.object_id))
-        return [FetchContent(row.data) for row in tail.after(self._progress[key].searched)]
+        holders = self.local.ranking.coordinators(shard_of(key.object_id), self.local.ranking.term())
+        return [FetchContent(row.data, holders) for row in tail.after(self._progress[key].searched)]
 
     @staticmethod
     def _lacks_append(binding: Binding) -> bool:
@@ -557,7 +558,7 @@ class Holdings:
         if found is None or found.generation != key.generation or found.envelope.trial:
             return []
         progress.content = Digest(found.envelope.template or found.envelope.body)
-        return [FetchContent(progress.content)] if progress.content else []
+        return [FetchContent(progress.content, workload=key.object_id)] if progress.content else []
 
     def _on_template(self, key: ReplicaKey, content: bytes) -> None:
         found, progress = anchored(self.local.view, key.object_id), self._progress[key]

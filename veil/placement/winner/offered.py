@@ -26,7 +26,7 @@ class WaitingOffers:
     def __init__(self, local: Local, take: Take) -> None:
         self.local = local
         self._take = take
-        self._waiting: OrderedDict[tuple[PeerId, Offer], tuple[Digest, float]] = OrderedDict()
+        self._waiting: OrderedDict[tuple[PeerId, Offer], tuple[FetchContent, float]] = OrderedDict()
         """The waiting offers, each with its demand and until when that is waited for."""
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
@@ -36,27 +36,27 @@ class WaitingOffers:
         self._waiting.setdefault((sender, offer), (demand, self.local.now() + self.local.settings.offer_s / 2))
         while len(self._waiting) > ROUNDS_HELD_MAX:
             self._waiting.popitem(last=False)
-        return [FetchContent(demand)]
+        return [demand]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        if content is None or not any(demand == wanted for demand, _ in self._waiting.values()):
+        if content is None or not any(demand.digest == wanted for demand, _ in self._waiting.values()):
             return []
         self.local.demands.keep(wanted, content)
-        return self._passed_on(lambda demand, _: demand == wanted)
+        return self._passed_on(lambda demand, _: demand.digest == wanted)
 
     def tick(self) -> Effects:
         """Asks again for demands that have not come."""
         effects = self._passed_on(lambda _, until_s: self.local.now() > until_s)
-        return effects + [FetchContent(demand) for demand, _ in self._waiting.values()]
+        return effects + [demand for demand, _ in self._waiting.values()]
 
-    def _passed_on(self, ready: Callable[[Digest, float], bool]) -> Effects:
+    def _passed_on(self, ready: Callable[[FetchContent, float], bool]) -> Effects:
         going = [key for key, (demand, until_s) in self._waiting.items() if ready(demand, until_s)]
         for key in going:
             del self._waiting[key]
         return [effect for sender, offer in going for effect in self._take(sender, offer)]
 
-    def _needed(self, sender: PeerId, offer: Offer) -> Digest | None:
-        """Returns the demand that has to come first; None also for an offer that is none."""
+    def _needed(self, sender: PeerId, offer: Offer) -> FetchContent | None:
+        """Returns the fetch of the demand that has to come first; None also for an offer that is none."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
         except (SignatureInvalid, WireInvalid):
@@ -64,4 +64,4 @@ class WaitingOffers:
         parts, demand = self.local.parts_of(opened.epoch), Digest(opened.demand)
         if parts is None or not parts.encryptor.pads_demands or self.local.demands.get(demand) is not None:
             return None
-        return demand
+        return FetchContent(demand, workload=opened.object_id)

@@ -29,6 +29,10 @@ log = logging.getLogger(__name__)
 ASKED_AGAIN_S = 1.0
 """How long to wait before a member that lacks a batch is asked again: 80 bytes, and a check takes a quarter of a second."""
 
+ASKED_AGAIN_SHARE = 0.1
+ASKED_AGAIN_MAX_S = 20.0
+"""The pause grows to this share of the batch's age, up to the maximum: with a new epoch, all nodes wait for the same members."""
+
 PATIENCE_S = 10.0
 """How long to wait until all committee members hold a new batch.
 
@@ -86,15 +90,22 @@ class OwnPads:
         """The batches, oldest first."""
         self._making = False
         self._again_s = float("-inf")
+        self._seen: set[PeerId] = set()
+        """The members that were seen alive since this node started."""
 
     @property
     def problem(self) -> str:
-        """Returns what keeps this node from answering in rounds of this epoch; empty also if absent members are the cause."""
+        """Returns what keeps this node from answering in rounds of this epoch; empty also if absent members are the cause.
+
+        With fewer members than its threshold the committee chooses no node at all. A node that is back first must not wait.
+        """
         parts = self.local.epoch
         if parts is None or not parts.encryptor.uses_pads:
             return ""
         own = [batch for batch in self._batches if batch.epoch == parts.key_epoch.epoch]
-        if any(self._is_held(batch, parts) or not self._is_waited_for(batch, parts) for batch in own):
+        present = {peer for peer in self._seen.intersection(parts.key_epoch.committee) if not self.local.liveness.gone(peer)}
+        is_able = len(present) >= parts.key_epoch.threshold
+        if any(self._is_held(batch, parts) or not (is_able or self._is_waited_for(batch, parts)) for batch in own):
             return ""
         return "too few members of the committee hold this node's pads" if own else "this node's first pads are being made"
 
@@ -177,6 +188,10 @@ class OwnPads:
         self._batches.append(_Batch(epoch, digest, made, self.local.now()))
         return self.tick()
 
+    def on_seen(self, peer: PeerId) -> None:
+        """Notes that a committee member runs, whether or not it holds a batch."""
+        self._seen.add(peer)
+
     def on_held(self, peer: PeerId, digest: Digest, voucher: bytes = b"") -> None:
         """Notes that a committee member holds a batch, and has found its proof sound. Where demands are pads it signs that."""
         for batch in self._batches:
@@ -211,7 +226,8 @@ class OwnPads:
 
     def _ask(self, batch: _Batch, parts: EpochParts) -> Effects:
         lacking = self._lacking(batch, parts)
-        if not lacking or self.local.now() < batch.asked_s + ASKED_AGAIN_S:
+        pause_s = min(max(ASKED_AGAIN_S, ASKED_AGAIN_SHARE * (batch.asked_s - batch.made_s)), ASKED_AGAIN_MAX_S)
+        if not lacking or self.local.now() < batch.asked_s + pause_s:
             return []
         batch.asked_s = self.local.now()
         return [AskPads(peer, PadsQuestion(epoch=batch.epoch, batch=batch.digest)) for peer in lacking]
