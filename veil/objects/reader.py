@@ -23,7 +23,7 @@ from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble
 from veil.objects.claims.views import as_read
-from veil.objects.contents import Contents, fetch_annex
+from veil.objects.contents import Contents
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
 from veil.store.deleted_claims import held_claim
@@ -188,7 +188,8 @@ class ChainReader:
         """What is shown of an object changes with this, and not otherwise."""
         lent, lacked = self._contents.is_lent(envelope), self._projection.with_annex(envelope).annex
         is_held = envelope.kind == CLAIM and held_claim(self._projection, *_key(envelope)) is not None
-        return (row.generation, row.template_generation, row.envelope, lent, lacked, is_held, *self._homes(row))
+        opens = self._contents.may_be_home(envelope)
+        return (row.generation, row.template_generation, row.envelope, lent, opens, lacked, is_held, *self._homes(row))
 
     def _homes(self, row: ObjectRow) -> list[str]:
         """Returns a Namespace's home nodes as the registry names them, which may be others than its object wishes."""
@@ -199,7 +200,7 @@ class ChainReader:
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
         body, resources, template, record, complete = None, None, None, None, True
         try:
-            if (annex := await fetch_annex(self._mesh, envelope)) is not None:
+            if (annex := await self._contents.annex(envelope)) is not None:
                 self._projection.annexes[envelope.annex] = annex
                 envelope = envelope.with_annex(annex)
             body = await self._contents.body(envelope)
