@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
 from veil.errors import StorageUnavailable
+from veil.fhe.pads.batch import BATCH_BYTES
 from veil.fhe.pads.difference import lasting_part
 from veil.placement.effects import CheckPads, DropContent, Effects, FetchContent
 from veil.placement.local import Local
@@ -40,9 +41,6 @@ With a new epoch all nodes ask at once, and a batch is in memory until it is che
 
 TURN_S = 10.0
 """A fetch that takes longer goes on, but no longer counts against AT_ONCE: a slow maker must not hold the others up."""
-
-BATCH_BYTES = 11_000_000
-"""The size of a batch with its proof, rounded up."""
 
 
 class PadStore(Protocol):
