@@ -310,7 +310,7 @@ class Candidate:
         _trim(self._offers)
         early = self._early.pop(round, {}).values()
         offered.shares = {one.member: one.share for one in early if one.part == found.envelope.resources}
-        return [FetchContent(Digest(found.envelope.resources)), *again]
+        return [FetchContent(Digest(found.envelope.resources), workload=found.object_id), *again]
 
     def on_takeover(self, sender: PeerId, signed: Signed) -> Effects:
         """Asks the committee for the key of the resources, if the places are still free. Raises WireInvalid."""
@@ -334,7 +334,8 @@ class Candidate:
         self._offers[round, opened.replicas] = known or _Offered(offer, opened, sender, found, deadline_s, places=places)
         _trim(self._offers)
         request = self.local.sign(TakeoverKeyRequest(takeover=signed, piece="resources"))
-        return [FetchContent(Digest(found.envelope.resources)), *(Send(PeerId(peer), request) for peer in parts.key_epoch.committee)]
+        fetch = FetchContent(Digest(found.envelope.resources), workload=found.object_id)
+        return [fetch, *(Send(PeerId(peer), request) for peer in parts.key_epoch.committee)]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Takes the sealed part of an offer."""
@@ -376,7 +377,7 @@ class Candidate:
             if self.local.now() >= offered.deadline_s:
                 effects.append(self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE)))
             elif offered.part is None:
-                effects.append(FetchContent(Digest(offered.found.envelope.resources)))
+                effects.append(FetchContent(Digest(offered.found.envelope.resources), workload=offered.found.object_id))
         return effects + self.vacancies.tick() + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:
