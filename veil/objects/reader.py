@@ -176,11 +176,14 @@ class ChainReader:
         self._setting, self._lent_as_of = setting, lent_as_of
 
     def _to_show(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
-        """Returns a row if it is to be shown; of those being deleted, only the kinds whose finalizers wait for something."""
+        """Returns a row if it is to be shown; of those being deleted, only the kinds whose finalizers wait for something.
+
+        A pool is no user's object.
+        """
         row = self._projection.object(*key)
         if row is None or (row.deleting and row.kind not in (KINDS["GitSource"], KINDS[CLAIM])):
             return None
-        return (row, envelope) if (envelope := envelope_of(row)) is not None else None
+        return (row, envelope) if (envelope := envelope_of(row)) is not None and not envelope.pool else None
 
     def _forget_earlier_lives(self) -> None:
         """Removes what was opened in a namespace whose name is another's now. It cannot wait: the new owner may read at once."""

@@ -50,7 +50,7 @@ from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.datasets import dataset_digests
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, object_id, same_template
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, object_id, same_template
 
 log = logging.getLogger(__name__)
 
@@ -180,6 +180,21 @@ class ChainWriter:
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
         return written
+
+    async def create_pool(self, pool: Envelope, resources: Resources) -> None:
+        """Anchors a pool whose places have that size. It has no template, and is never shown. Raises as :meth:`apply` does."""
+        keys, homes = self._keys(), self._homes(pool.namespace)
+        if keys is None:
+            raise FheUnavailable("there is no active key epoch, so the resources cannot be sealed: nothing was sent")
+        parts = ObjectParts(
+            kind=pool.kind, namespace=pool.namespace, name=pool.name, object_id=pool.object_id, resources=resources
+        )
+        sealed = await seal_parts(parts, keys, Homes(homes, self._projection.life(pool.object_id).name), extensible=True)
+        self._announcing.tell(pool.object_id)
+        await self.copies.keep(sealed.contents, homes)
+        data, _ = await self._enveloping.write(structs.replace(pool, resources=sealed.resources_digest), None)
+        await self._anchor(KINDS[pool.kind], pool.object_id, Generation(0), data, sealed, 0)
+        self._announcing.written(pool.object_id)
 
     async def _still_finished(
         self, envelope: Envelope, before: Envelope | None, row: ObjectRow, outcome: WorkOutcome

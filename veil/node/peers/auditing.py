@@ -31,7 +31,15 @@ from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of
 from veil.wire.objects import KINDS
-from veil.wire.peers.audits import AuditAnswer, AuditQuestion, MarkAuditAnswer, SignedAuditAnswer, TakeoverAuditAnswer, answer_with, read_answer
+from veil.wire.peers.audits import (
+    AuditAnswer,
+    AuditQuestion,
+    MarkAuditAnswer,
+    SignedAuditAnswer,
+    TakeoverAuditAnswer,
+    answer_with,
+    read_answer,
+)
 from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 
 log = logging.getLogger(__name__)

@@ -7,6 +7,7 @@ from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.effects import Effects, Show
 from veil.placement.local import Local
+from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import anchored
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
@@ -14,8 +15,6 @@ from veil.wire.site_rules import SiteRule
 
 _SITE_REASONS = tuple(rule.value for rule in SiteRule)
 """The message of these names the sites that refuse, so it is shown again when it changes."""
-
-IN_QUEUE = "it waits for its turn"
 
 QUEUE_SHOWN_LEASES = 0.25
 """How often a place in the queue is shown again, in leases: each change is a message to every home node."""
@@ -76,6 +75,7 @@ class Conditions:
         self._shown: dict[ReplicaKey, tuple[str, str]] = {}
         self._queue_due_s: float | None = None
         """When the queue is shown next; None while nothing waits."""
+        self._all_due_s = float("-inf")
 
     def __contains__(self, key: ReplicaKey) -> bool:
         """True if a reason was shown for the replica."""
@@ -116,10 +116,15 @@ class Conditions:
             self._queue_due_s = now + settings.commit_s / 2
         if self._queue_due_s is None or now < self._queue_due_s:
             return []
-        self._queue_due_s = now + QUEUE_SHOWN_LEASES * settings.lease_s
-        messages = (f"{IN_QUEUE}: {_ahead(queue.ahead_of(place))}" for place in range(len(waiting)))
-        told = zip(waiting, messages, strict=True)
-        return [effect for keys, message in told for key in keys for effect in self.show(key, reasons.PLACING, message)]
+        self._queue_due_s, shows_all = now + settings.commit_s / 2, now >= self._all_due_s
+        if shows_all:
+            self._all_due_s = now + QUEUE_SHOWN_LEASES * settings.lease_s
+        effects: Effects = []
+        for place, keys in enumerate(waiting):
+            if due := [key for key in keys if shows_all or not self.of(key)[1].startswith(IN_QUEUE)]:
+                message = f"{IN_QUEUE}: {_ahead(queue.ahead_of(place))}"
+                effects += [effect for key in due for effect in self.show(key, reasons.PLACING, message)]
+        return effects
 
     def told(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:
         """Returns the reason and the message that the user gets: room on other nodes would not help a replica that has data."""

@@ -274,6 +274,8 @@ class Coordinator:
         acting, appends = self.shards.is_acting(shard), self._appends.get(shard)
         if appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
+        before = self.leases.get(key)
+        is_news = before is not None and before.status != renew.status
         if (heard := self.leases.heard(sender, renew)) and acting:
             self._forget(key, moving=renew.moving)
             self._conditions.forget(key)
@@ -281,7 +283,8 @@ class Coordinator:
                 self._winners.forget(key)
             if not renew.moving:
                 self.backlog.settled(key)
-            self.takeovers.places.renewed(renew)
+            if is_news:
+                self.takeovers.places.changed(renew)
             if renew.status.reason == reasons.STOPPED and self._pools.ended(key):
                 self.set_wanted(self._wanted)
         return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0), heard=heard)
@@ -366,7 +369,10 @@ class Coordinator:
 
     def _waiting(self, found: Anchored) -> list[ReplicaKey]:
         """Returns the workload's replicas that may take over a place now, also those that pause."""
-        shard, keys = shard_of(found.object_id), (one.wanted.key for one in self.backlog.of_template(found.object_id, found.generation))
+        shard, keys = (
+            shard_of(found.object_id),
+            (one.wanted.key for one in self.backlog.of_template(found.object_id, found.generation)),
+        )
         unheld = [key for key in keys if self.leases.get(key) is None and key.replica < found.envelope.replicas]
         if not unheld or not self.shards.may_place(shard, found.block) or self._shard(shard).is_closed:
             return []
@@ -500,7 +506,9 @@ class Coordinator:
         appends, won = self._shard(shard), dict[bytes, list[WaitingLeaf]]()
         for waiting in leaves:
             key, lease = waiting.key, self.leases.get(waiting.key)
-            is_free = (lease is None or (waiting.held and lease.moving)) and key not in appends and key not in self._signatures.keys
+            is_free = (
+                (lease is None or (waiting.held and lease.moving)) and key not in appends and key not in self._signatures.keys
+            )
             if key in self.backlog and is_free and not self.groups.hold(waiting):
                 won.setdefault(waiting.accepted.leaf.peer, []).append(waiting)
                 effects += self._conditions.show(key, reasons.APPENDING, "a node has accepted it")

@@ -330,7 +330,10 @@ class Candidate:
         offer = Offer(open=signed, transcript=transcript_of(signed), place=0, replicas=opened.replicas, checked=checked)
         if found.generation > opened.generation or not all(self.vacancies.has(place, found) for place in takeover.places):
             return [self._decline(sender, offer, round, reasons.STALE)]
-        places, deadline_s = dict(zip(opened.replicas, takeover.places, strict=True)), self.local.now() + self.local.settings.offer_s
+        places, deadline_s = (
+            dict(zip(opened.replicas, takeover.places, strict=True)),
+            self.local.now() + self.local.settings.offer_s,
+        )
         self._offers[round, opened.replicas] = known or _Offered(offer, opened, sender, found, deadline_s, places=places)
         _trim(self._offers)
         request = self.local.sign(TakeoverKeyRequest(takeover=signed, piece="resources"))

@@ -51,8 +51,8 @@ class KnownPlaces:
         if is_replaced and lease is not None and lease.status.ready and takeovers.are_allowed(self.local.view):
             self._left.setdefault(key.object_id, _Left()).ending.setdefault(key, self.local.now())
 
-    def renewed(self, renew: Renew) -> None:
-        """Takes a holder's renewal that counts."""
+    def changed(self, renew: Renew) -> None:
+        """Takes a holder's renewal that counts, and says something new."""
         key, place = key_of(renew.bound.leaf), renew.bound
         if not isinstance(place, Bound):
             return

@@ -1,0 +1,110 @@
+"""Pools join the node here: where it acts for a namespace, it watches which replicas wait for the committee."""
+
+import asyncio
+from contextlib import suppress
+
+from veil.errors import VeilError
+from veil.node.instances.replicas import object_of
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.pools.plan import WaitingWorkload, pools_of
+from veil.node.pools.pool import Pool, PoolHost, delete_pool
+from veil.placement.reasons import IN_QUEUE
+from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.takeovers import POOL_MAX_S, are_allowed
+from veil.store.envelopes import envelope_of
+from veil.store.objects import WatchEvent
+from veil.types import Generation, ObjectId, ReplicaKey
+
+GATHER_S = 0.3
+GATHER_MAX_S = 2.0
+"""A pool is made once no further replica has begun to wait for GATHER_S, and at the latest after GATHER_MAX_S."""
+
+
+class PoolsCapability(Capability):
+    """Gives each waiting replica one pool at most."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._state, placement, writer = node.state, node.work.placement, node.upkeep.writer
+        self._random = placement.local.random
+        self._host = PoolHost(
+            settings=placement.local.settings,
+            create=writer.create_pool,
+            delete=writer.delete,
+            generation=self._generation,
+            placed=placement.placed,
+            tell=placement.tell_coordinator,
+        )
+        self._queued: set[ReplicaKey] = set()
+        self._pooled: set[ReplicaKey] = set()
+        """The replicas that have had a pool since they last had a node."""
+        self._has_news = False
+        self._running: dict[ObjectId, asyncio.Task[None]] = {}
+        self._left_over: set[ObjectId] = set()
+        node.state.store.subscribe("Instance", self._instance_changed)
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("pools", self._make_pools, POOL_MAX_S, needs_chain=True, woken_by_kinds=("Instance",)),
+            Periodic("pools left over", self._sweep, POOL_MAX_S, needs_chain=True),
+        ]
+
+    async def close(self) -> None:
+        for task in self._running.values():
+            task.cancel()
+        await asyncio.gather(*self._running.values(), return_exceptions=True)
+
+    def _generation(self, of: ObjectId) -> Generation | None:
+        found = anchored(self._state.view, of)
+        return found.generation if found is not None else None
+
+    def _instance_changed(self, event: WatchEvent) -> None:
+        spec, status = event.object["spec"], event.object.get("status") or {}
+        key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
+        if event.type != "DELETED" and str(status.get("message", "")).startswith(IN_QUEUE):
+            self._has_news |= key not in self._queued
+            self._queued.add(key)
+            return
+        self._queued.discard(key)
+        if event.type == "DELETED" or status.get("node"):
+            self._pooled.discard(key)
+
+    async def _make_pools(self) -> None:
+        if not self._has_news or not are_allowed(self._state.view):
+            return
+        for _ in range(round(GATHER_MAX_S / GATHER_S)):
+            self._has_news = False
+            await asyncio.sleep(GATHER_S)
+            if not self._has_news:
+                break
+        for workloads in pools_of(await self._waiting()):
+            self._pooled.update(key for workload in workloads for key in workload.keys)
+            self._begin(Pool(self._host, workloads, self._random.bytes(16)))
+
+    def _begin(self, pool: Pool) -> None:
+        task = self._running[pool.envelope.object_id] = asyncio.create_task(pool.run(), name="a pool")
+        task.add_done_callback(lambda _: self._running.pop(pool.envelope.object_id))
+
+    async def _waiting(self) -> list[WaitingWorkload]:
+        """Returns the workloads of this node's namespaces whose replicas wait, as far as it can read their sizes."""
+        by_workload: dict[ObjectId, list[ReplicaKey]] = {}
+        for key in sorted(self._queued - self._pooled):
+            if key.generation == self._generation(key.object_id):
+                by_workload.setdefault(key.object_id, []).append(key)
+        waiting = []
+        for of, keys in by_workload.items():
+            found = anchored(self._state.view, of)
+            if found is None or not self._state.acting.acts(found.envelope.namespace):
+                continue
+            with suppress(VeilError):
+                if (resources := await self._state.contents.resources(found.envelope)) is not None:
+                    waiting.append(WaitingWorkload(found.envelope, resources, tuple(keys)))
+        return waiting
+
+    async def _sweep(self) -> None:
+        """Deletes the pools that two looks in a row have found: their maker has ended meanwhile."""
+        envelopes = filter(None, map(envelope_of, self._state.projection.objects(WORKLOAD)))
+        pools = {one.object_id: one for one in envelopes if one.pool and self._state.acting.acts(one.namespace)}
+        before, self._left_over = self._left_over, pools.keys() - self._running.keys()
+        for of in before & self._left_over:
+            await delete_pool(self._host, pools[of])

@@ -1,0 +1,113 @@
+"""Runs one pool: has its places found by ordinary rounds, hands them to its workloads, and deletes it.
+
+The workloads' coordinators wait only while this node keeps telling them to. So whatever goes wrong here, their replicas get
+rounds of their own a few seconds later.
+"""
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+
+from veil.errors import VeilError
+from veil.node.pools.plan import WaitingWorkload, envelope_for, share_out, size_for
+from veil.placement.rules.takeovers import POOL_MAX_S
+from veil.placement.settings import PlacementSettings
+from veil.types import Generation, Obj, ObjectId, ReplicaKey
+from veil.wire.objects import Envelope, Resources
+from veil.wire.placement.rounds import AnyBound, Bound
+from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
+
+log = logging.getLogger(__name__)
+
+LOOK_S = 0.1
+WANTED_AGAIN_S = 0.3
+"""How often the pool's coordinator is asked until there is a place: it may not have read the pool yet."""
+
+TOLD_PER_OFFER = 3
+"""How often the workloads' coordinators are told within ``offer_s``, for which they wait each time."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PoolHost:
+    """Holds what a pool uses of its node."""
+
+    settings: PlacementSettings
+    create: Callable[[Envelope, Resources], Awaitable[None]]
+    delete: Callable[[Obj], Awaitable[object]]
+    generation: Callable[[ObjectId], Generation | None]
+    """Returns a workload's template generation; None while this node has not read it."""
+    placed: Callable[[ReplicaKey], AnyBound | None]
+    tell: Callable[[OfferedPlaces | PoolWanted], None]
+
+
+class Pool:
+    def __init__(self, host: PoolHost, workloads: Sequence[WaitingWorkload], uid: bytes) -> None:
+        self.envelope = envelope_for(workloads, uid)
+        self._host = host
+        self._workloads = workloads
+        self._shared: dict[ObjectId, tuple[Bound, ...]] = {one.envelope.object_id: () for one in workloads}
+        """The places of each workload that is still told of them."""
+
+    async def run(self) -> None:
+        telling = asyncio.create_task(self._keep_telling())
+        try:
+            async with asyncio.timeout(POOL_MAX_S):
+                await self._host.create(self.envelope, size_for(self._workloads))
+                self._shared = share_out(self._workloads, places := await self._places())
+                log.info("a pool has %d of %d places, for %d workloads", len(places), self.envelope.replicas, len(self._shared))
+                self._tell()
+                await self._until_taken()
+        except (VeilError, TimeoutError) as error:
+            log.warning("%d workloads get no pool, and are placed one by one: %s", len(self._workloads), error or "too slow")
+        finally:
+            telling.cancel()
+        if self._host.generation(self.envelope.object_id) is not None:
+            await delete_pool(self._host, self.envelope)
+
+    async def _keep_telling(self) -> None:
+        while True:
+            self._tell()
+            await asyncio.sleep(self._host.settings.offer_s / TOLD_PER_OFFER)
+
+    def _tell(self) -> None:
+        for workload in self._waiting():
+            heir = workload.envelope.object_id
+            self._host.tell(OfferedPlaces(object_id=heir, places=self._shared[heir]))
+
+    def _waiting(self) -> list[WaitingWorkload]:
+        told = (one for one in self._workloads if one.envelope.object_id in self._shared)
+        return [one for one in told if any(self._host.placed(key) is None for key in one.keys)]
+
+    async def _places(self) -> list[Bound]:
+        """Waits for all places, or until a round's time has passed without a new one."""
+        loop, settings, pool = asyncio.get_running_loop(), self._host.settings, self.envelope.object_id
+        found: list[Bound] = []
+        asked_s, news_s = float("-inf"), loop.time()
+        while len(found) < self.envelope.replicas and loop.time() < news_s + settings.commit_s + settings.release_s:
+            if loop.time() >= asked_s + (settings.renew_s if found else WANTED_AGAIN_S):
+                asked_s = loop.time()
+                self._host.tell(PoolWanted(object_id=pool))
+            await asyncio.sleep(LOOK_S)
+            generation = self._host.generation(pool) or Generation(0)
+            placed = (self._host.placed(ReplicaKey(pool, generation, number)) for number in range(self.envelope.replicas))
+            before, found = found, [place for place in placed if isinstance(place, Bound)]
+            news_s = loop.time() if len(found) > len(before) else news_s
+        return found
+
+    async def _until_taken(self) -> None:
+        """A takeover has its answer within ``offer_s``, and its append within ``reserve_s``."""
+        settings = self._host.settings
+        self._host.tell(PoolWanted(object_id=self.envelope.object_id))
+        for _ in range(round((settings.offer_s + settings.reserve_s) / LOOK_S)):
+            if not self._waiting():
+                return
+            await asyncio.sleep(LOOK_S)
+
+
+async def delete_pool(host: PoolHost, pool: Envelope) -> None:
+    """Deletes a pool, which frees the places that nobody took. One that stays is swept later."""
+    try:
+        await host.delete({"kind": pool.kind, "metadata": {"namespace": pool.namespace, "name": pool.name}})
+    except VeilError as error:
+        log.warning("the pool %s/%s is deleted later: %s", pool.namespace, pool.name, error.message)
