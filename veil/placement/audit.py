@@ -24,11 +24,11 @@ from veil.errors import (
 from veil.fhe.ports import Opened
 from veil.placement.committee.exclusions import read_exclusions
 from veil.placement.local import Local
+from veil.placement.log import takeovers
 from veil.placement.log.bindings import is_signed
 from veil.placement.log.leaves import leaf_is_appended, proves
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
-from veil.placement.rules import takeovers
 from veil.placement.rules.decision import candidates_in_order, shown_max
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.eligibility import anchored, anchored_demand

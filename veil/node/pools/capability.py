@@ -9,9 +9,9 @@ from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.pools.plan import WaitingWorkload, pools_of
 from veil.node.pools.pool import Pool, PoolHost, delete_pool
+from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import WORKLOAD, anchored
-from veil.placement.rules.takeovers import POOL_MAX_S, are_allowed
 from veil.store.envelopes import envelope_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey

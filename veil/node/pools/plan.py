@@ -8,8 +8,8 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import astuple, dataclass
 from itertools import zip_longest
 
+from veil.placement.log.takeovers import can_take_over, wishes_of
 from veil.placement.rules.policies import manner_of
-from veil.placement.rules.takeovers import can_take_over, wishes_of
 from veil.types import Figures, ObjectId, ReplicaKey
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from veil.errors import VeilError
 from veil.node.pools.plan import WaitingWorkload, envelope_for, share_out, size_for
-from veil.placement.rules.takeovers import POOL_MAX_S
+from veil.placement.log.takeovers import POOL_MAX_S
 from veil.placement.settings import PlacementSettings
 from veil.types import Generation, Obj, ObjectId, ReplicaKey
 from veil.wire.objects import Envelope, Resources

@@ -5,7 +5,7 @@ checked the round, and names the transcript of exactly this opening and these in
 decision of one workload's round to get at another's resources. Where marks are sealed, it is shown the parts of that one
 node's mark. Any number of nodes may be marked, so it counts those that it serves in a round.
 
-A takeover needs no decision (:mod:`veil.placement.rules.takeovers`). A member lets each place serve one replica.
+A takeover needs no decision (:mod:`veil.placement.log.takeovers`). A member lets each place serve one replica.
 
 Neither is enough: the replica must also lack a holder (:mod:`veil.placement.committee.holders`).
 """
@@ -21,13 +21,13 @@ from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
+from veil.placement.log.takeovers import check_places, read_takeover
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import shown_max
 from veil.placement.rules.eligibility import anchored, anchored_in
 from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
-from veil.placement.rules.takeovers import check_places, read_takeover
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.store.organisations import is_among, organisations_for
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term

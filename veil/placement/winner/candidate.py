@@ -15,6 +15,7 @@ from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, Wi
 from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
+from veil.placement.log.takeovers import read_takeover, transcript_of
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening
 from veil.placement.ports import CapacityPort, CounterTable, EpochParts
 from veil.placement.rules.apart import NodeShare
@@ -25,7 +26,6 @@ from veil.placement.rules.mark_counts import share_of
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
-from veil.placement.rules.takeovers import read_takeover, transcript_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds

@@ -10,9 +10,9 @@ from operator import le
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
+from veil.placement.log import takeovers
 from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.ports import CapacityPort
-from veil.placement.rules import takeovers
 from veil.placement.rules.eligibility import Anchored, anchored
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.holdings import Holdings

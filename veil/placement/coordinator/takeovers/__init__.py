@@ -1,1 +1,1 @@
-"""A coordinator gives replicas the places that their namespace has already (:mod:`veil.placement.rules.takeovers`)."""
+"""A coordinator gives replicas the places that their namespace has already (:mod:`veil.placement.log.takeovers`)."""

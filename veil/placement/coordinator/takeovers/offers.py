@@ -16,9 +16,9 @@ from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.takeovers.places import KnownPlaces
 from veil.placement.effects import Effects, KeepTakeover, Send
 from veil.placement.local import Local
+from veil.placement.log.takeovers import are_allowed, can_take_over, read_takeover, transcript_of
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, eligible
 from veil.placement.rules.ranking import shard_of
-from veil.placement.rules.takeovers import are_allowed, can_take_over, read_takeover, transcript_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import ObjectId, PeerId, ReplicaKey, RoundId
 from veil.wire.nodes import KeyEpoch
@@ -81,7 +81,7 @@ class TakeoverOffers:
         due = [sent for sent in self._sent.values() if now >= sent.again_s]
         for sent in due:
             sent.again_s = now + self.local.settings.offer_s / SENT_MAX
-        return [Send(sent.node, sent.signed) for sent in due]
+        return [*self.places.hurry(), *(Send(sent.node, sent.signed) for sent in due)]
 
     def _may_take_over(self, found: Anchored, epoch: KeyEpoch) -> bool:
         """The keys of a template that was sealed in an earlier epoch come with its demand."""

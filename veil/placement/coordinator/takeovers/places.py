@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 
 from veil.placement import reasons
 from veil.placement.coordinator.leases import Lease
+from veil.placement.effects import Effects
 from veil.placement.local import Local
+from veil.placement.log import takeovers
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of, key_of
-from veil.placement.rules import takeovers
 from veil.placement.rules.eligibility import anchored
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import Bound, Renew
@@ -43,13 +44,21 @@ class KnownPlaces:
         self.local = local
         self._left: dict[ObjectId, _Left] = {}
         self._used: OrderedDict[Digest, None] = OrderedDict()
+        self._untold: list[Lease] = []
 
     def retired(self, key: ReplicaKey, lease: Lease | None) -> None:
         """Expects the place of a replica that was well, and has to make way for another template."""
         found = anchored(self.local.view, key.object_id)
         is_replaced = found is not None and found.generation != key.generation
         if is_replaced and lease is not None and lease.status.ready and takeovers.are_allowed(self.local.view):
-            self._left.setdefault(key.object_id, _Left()).ending.setdefault(key, self.local.now())
+            ending = self._left.setdefault(key.object_id, _Left()).ending
+            self._untold += [] if key in ending else [lease]
+            ending.setdefault(key, self.local.now())
+
+    def hurry(self) -> Effects:
+        """Sends the holders of such replicas their proofs. They answer with a renewal, and so are told to stop at once."""
+        untold, self._untold = self._untold, []
+        return [self.local.send(lease.peer, lease.bound) for lease in untold]
 
     def changed(self, renew: Renew) -> None:
         """Takes a holder's renewal that counts, and says something new."""
