@@ -9,6 +9,7 @@ import logging
 from collections import Counter, OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
@@ -142,9 +143,8 @@ class Candidate:
             self._unseen[round] = (sender, opened, signed)
             _trim(self._unseen)
             return []
-        self.vacancies.give_up(opened.object_id)
         try:
-            free, wanted = self._capacity.free(), self._score(parts, found, opened, sender)
+            free, wanted = self.vacancies.free_for(opened.object_id), self._score(parts, found, opened, sender)
             told = self._pads.tell(parts, free, wanted, optimistic=opened.optimistic)
         except FheUnavailable as error:
             log.warning("no telemetry: %s", error.message)
@@ -434,7 +434,7 @@ class Candidate:
                 continue
             if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, besides=key)):
                 break
-            if not self._has_needs(key, resources) or not self._capacity.reserve(key, promised, self.local.settings.reserve_s):
+            if not self._has_needs(key, resources) or not self._take_room(key, promised):
                 unable = True
                 break
             leaf = self._leaf(offered, replica)
@@ -458,6 +458,11 @@ class Candidate:
             expires_s=expires_s,
         )
         return self.local.send(offered.coordinator, accept)
+
+    def _take_room(self, key: ReplicaKey, figures: Figures) -> bool:
+        """Reserves the room, if need be that which is kept for the workload."""
+        reserve = partial(self._capacity.reserve, key, figures, self.local.settings.reserve_s)
+        return reserve() or (self.vacancies.give_up(key.object_id) and reserve())
 
     def _share_max(self, opened: Open) -> int:
         """Returns how many replicas this node accepts in the round, over all offers: more would tell how much room it has."""

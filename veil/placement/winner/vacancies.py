@@ -5,7 +5,7 @@ start. Each ends by itself, and only memory has it: after a restart the successo
 """
 
 from collections.abc import Callable, Hashable
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, fields
 from operator import le
 
 from veil.placement.effects import Effects
@@ -122,10 +122,18 @@ class Vacancies:
 
     # how it ends
 
-    def give_up(self, heir: bytes) -> None:
-        """Frees what is kept for a workload that is placed by a round after all: its replicas may need that room."""
-        for vacancy in [one for one in self._vacant.values() if one.heir == heir]:
+    def free_for(self, heir: bytes) -> Figures:
+        """Returns the room that a round may give a workload: what is free, and what is kept for it."""
+        kept = [one.figures for one in self._vacant.values() if one.heir == heir and not self._capacity.closed]
+        parts = [self._capacity.free(), *kept]
+        return Figures(**{one.name: sum(getattr(part, one.name) for part in parts) for one in fields(Figures)})
+
+    def give_up(self, heir: bytes) -> bool:
+        """Frees what is kept for a workload whose replicas need that room in another form; True if there was any."""
+        kept = [one for one in self._vacant.values() if one.heir == heir]
+        for vacancy in kept:
             self._free(vacancy)
+        return bool(kept)
 
     def _free(self, vacancy: _Vacancy) -> None:
         del self._vacant[hash_of(vacancy.place.leaf)]
