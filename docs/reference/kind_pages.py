@@ -49,6 +49,8 @@ A CronJob starts a Workload on a schedule. Each run is a Workload of its own, na
 - `veil apply -f FILE` and `kubectl apply -f FILE` create or change it, also in [Kubernetes'
   form](../how-to/come-from-kubernetes.md). `veil delete cronjob/NAME` deletes it and its runs.
 - `veil get workloads -l veil.dev/cronjob=NAME` lists the runs. `veil logs workload/RUN` shows the output of a run.
+- If the next run is due within 15 minutes, a run names it in the label `veil.dev/next-run`, and
+  [leaves it its places](../concepts/placement.md#a-place-outlives-its-replica).
 - The first home node that is alive starts the runs. While all home nodes are down, no run starts. The last missed run
   starts late, unless `startingDeadlineSeconds` has passed.
 - The whole object is sealed to the home nodes. A run is as public as any other Workload with the same settings.

@@ -157,7 +157,8 @@ _Check = Callable[[_Case], Result | None]
 def audit(local: Local, evidence: Evidence) -> Report:
     """Runs all checks in order. Raises nothing for evidence of whatever kind."""
     case = _Case(local, evidence)
-    checks = (*_LEAF_CHECKS, *(_ROUND_CHECKS if evidence.takeover is None else (_takeover,)))
+    is_takeover = evidence.takeover is not None and case.transcript is None  # no node's answer may hide a round
+    checks = (*_LEAF_CHECKS, *((_takeover,) if is_takeover else _ROUND_CHECKS))
     return Report(tuple(result for check in checks if (result := check(case)) is not None))
 
 

@@ -98,6 +98,8 @@ def _verdict(said: dict[str, Any]) -> str:
         missing = ", ".join(one["check"] for one in said["checks"] if one["state"] == "missing")
         return click.style(f"not enough at hand: {missing}; nothing that is there is a lie", fg="yellow")
     again = ", evaluated again" if said["reevaluated"] else "; ask a member of the committee to evaluate it again"
+    if any(one["check"] == "takeover" for one in said["checks"]):
+        again = "; it took over a place, so there is no decision to evaluate"
     unchecked = "" if said.get("checked", True) else "; the decryption cannot be checked (DecryptionUnchecked)"
     return click.style(f"all agrees{again}{unchecked}", fg="green")
 
