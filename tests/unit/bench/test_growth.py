@@ -52,11 +52,14 @@ def test_a_write_costs_the_same_among_many_objects() -> None:
     assert all(many[kind] < 1.2 * few[kind] for kind in few), (few, many)
 
 
-def test_a_question_and_a_renewal_cost_the_same_in_a_larger_cluster() -> None:
-    """Four times the nodes ask four times as often, and renew four times the replicas."""
-    small, large = home_lines(11, 30), home_lines(41, 120)
-    assert large["names"] < 4.4 * small["names"], (small, large)
-    assert large["renewals"] < 4.4 * small["renewals"], (small, large)
+def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
+    few, many = home_lines(11, 10), home_lines(11, 60)
+    assert many["names"] < 1.2 * few["names"], (few, many)
+
+
+def test_a_renewal_costs_the_same_among_many_nodes() -> None:
+    few, many = home_lines(11, 10), home_lines(200, 10)
+    assert many["renewals"] < 1.2 * few["renewals"], (few, many)
 
 
 def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]) -> None:
