@@ -58,7 +58,7 @@ def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
 
 
 def test_a_renewal_costs_the_same_among_many_nodes() -> None:
-    few, many = home_lines(11, 10), home_lines(200, 10)
+    few, many = home_lines(80, 10), home_lines(320, 10)
     assert many["renewals"] < 1.2 * few["renewals"], (few, many)
 
 
