@@ -57,11 +57,13 @@ def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
     assert many["names"] < 1.2 * few["names"], (few, many)
 
 
+@pytest.mark.long
 def test_a_renewal_costs_the_same_among_many_nodes() -> None:
     few, many = home_lines(80, 10), home_lines(320, 10)
     assert many["renewals"] < 1.2 * few["renewals"], (few, many)
 
 
+@pytest.mark.long
 def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]) -> None:
     growth.main(["--short", "--json"])
     found = json.loads(capsys.readouterr().out)
