@@ -195,7 +195,7 @@ soak-rounds: setup ## thousands of histories of placement rounds, in virtual tim
 		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
 		tests/unit/placement/histories/test_bindings.py tests/unit/placement/histories/test_marks.py tests/unit/placement/histories/test_rotation.py \
 		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py \
-		tests/unit/placement/lying/test_gains.py
+		tests/unit/placement/lying/test_gains.py tests/unit/placement/takeovers/test_faults.py
 
 .PHONY: soak-waiting
 soak-waiting: setup ## 16 nodes, 100 placements a day and five replicas that fit nowhere, in virtual time (minutes for each day; DAYS= more)

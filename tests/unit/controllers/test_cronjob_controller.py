@@ -97,6 +97,15 @@ async def test_a_run_begins_on_time_and_once(scene: Scene) -> None:
     assert len(scene.api.begun) == 3
 
 
+@pytest.mark.parametrize(("schedule", "minutes"), [("*/10 * * * *", 20), ("10 * * * *", None)])
+async def test_a_run_names_the_next_one_if_that_is_soon(scene: Scene, schedule: str, minutes: int | None) -> None:
+    await scene.begin()
+    scene.runs.seen(scene.cronjob(schedule=schedule))
+    await asyncio.sleep(602)
+    labels = scene.api.objects["Workload", scene.api.begun[0]]["metadata"]["labels"]
+    assert labels.get("veil.dev/next-run") == (minutes and f"backup-{NOON_S // 60 + minutes}")
+
+
 async def test_a_run_that_is_gone_does_not_begin_again(scene: Scene) -> None:
     """Its time to live was over, or its CronJob keeps none."""
     await scene.begin()

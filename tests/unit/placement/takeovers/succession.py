@@ -31,6 +31,7 @@ class SuccessionWorld(FencedWorld):
 
     def __init__(self, seed=1, *, capacity=ROOMY, least=FIRST_HAND_SINCE, **more):
         self.desired, self.phases, self.since_s, self.ready = {}, {}, {}, True
+        self.rows = {}
         self.said, self.takeovers = [], {}
         """Every message of a round with its sender and receiver; the takeovers that were kept for audits."""
         some = {"sealed": True, "hourly": True, "evaluation_s": (0.05, 0.1), "replicas": ()}
@@ -46,15 +47,24 @@ class SuccessionWorld(FencedWorld):
         steering = msgspec.structs.replace(envelope.steering, parallelism=parallelism)
         row = replace(row, envelope=encode_envelope(msgspec.structs.replace(envelope, steering=steering)))
         self.blobs |= workload.blobs
+        self.rows[workload.id] = row, demand
         for node in self.nodes:
-            node.view.add(row, demand)
-            node.view.home_peers[workload.id] = (self.peers[HOME],)
+            self.let_read(node)
         if not envelope.pool:
             ends = parallelism is not None
             self.desired[workload.id] = Desired(
                 generation=generation, replicas=replicas, strategy=strategy, ends=ends, parallelism=parallelism
             )
         return workload
+
+    def prepare(self, node):
+        self.let_read(node)
+        super().prepare(node)
+
+    def let_read(self, node):
+        for of, rows in self.rows.items():
+            node.view.add(*rows)
+            node.view.home_peers[of] = (self.peers[HOME],)
 
     def settle(self, workload, within_s=60):
         """Returns the seconds until exactly the present template's replicas run, or have succeeded."""
@@ -91,7 +101,7 @@ class SuccessionWorld(FencedWorld):
     def look(self):
         super().look()
         for number, keys in self.runs.items():
-            for key in keys & self.phases.keys():
+            for key in keys & self.phases.keys() if self.nodes[number].core else ():
                 has_run = self.desired[key.object_id].ends and self.now >= self.since_s.setdefault(key, self.now) + 1
                 self.phases[key] = "Succeeded" if has_run else "Running"
                 status = InstanceStatus(phase=self.phases[key], ready=self.ready and not has_run)
