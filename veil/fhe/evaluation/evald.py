@@ -91,14 +91,19 @@ def main() -> int:
             return child.EXIT_MEMORY
         memory.collect_rarely()
         memory.give_back(smaps)
-    known = hashlib.sha256(result).hexdigest()
-    _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned, unconfined=unconfined))
-    while (request := frames.read_frame(requests.read)) is not None:
-        try:
-            wall_s, results = _serve(evaluations, msgspec.json.decode(request[0], type=EvaldRequest), request[1:])
-        except CiphertextInvalid as error:
-            _answer(responses, EvaldAnswer(error=error.message, hint=error.hint))
-        else:
+        known = hashlib.sha256(result).hexdigest()
+        ready = EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned, unconfined=unconfined)
+        _answer(responses, ready)
+        while (request := frames.read_frame(requests.read)) is not None:
+            question = msgspec.json.decode(request[0], type=EvaldRequest)
+            try:
+                wall_s, results = _serve(evaluations, question, request[1:])
+            except CiphertextInvalid as error:
+                _answer(responses, EvaldAnswer(error=error.message, hint=error.hint))
+                continue
+            if question.keys == "rest":
+                smaps.seek(0)
+                memory.give_back(smaps)
             _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes()), *results)
     return 0
 
