@@ -19,9 +19,9 @@ from tests.unit.placement.simulator.doubles import (
 )
 from veil.errors import CiphertextInvalid, WireInvalid
 from veil.fhe.encoding import default_encoding
+from veil.fhe.pads.batch import BATCH_BYTES
 from veil.placement.committee.pads import (
     AT_ONCE,
-    BATCH_BYTES,
     CHECKED_MAX,
     CHECKED_WITHIN_S,
     TURN_S,
