@@ -83,6 +83,7 @@ class Crowd:
         self._home = Path(tempfile.mkdtemp(prefix="veil-crowd-"))
         self._layout = Layout(self._home / "c")
         self._daemon = containerd_of(self._layout, NODE)
+        self._client = BlockingClient(KubeConfig(server=f"unix://{self._layout.node(NODE) / 'api.sock'}"))
 
     def start(self) -> None:
         """Bring it up, and have its node give only GIVEN_BYTES."""
@@ -96,9 +97,9 @@ class Crowd:
         self._command("dev", "start", NODE, "--dir", str(self._layout.root))
         if self._limit_bytes() > GIVEN_BYTES:
             raise NodeUnavailable("there is no limit for all containers together here", hint="the greedy one would take it all")
-        self._client = BlockingClient(KubeConfig(server=f"unix://{directory / 'api.sock'}"))
 
     def close(self) -> None:
+        self._client.close()
         self._command("dev", "down", "--dir", str(self._layout.root))
         shutil.rmtree(self._home)
 

@@ -104,7 +104,8 @@ INTEGRATION = (
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("api", _CLIENTS),
     _integration("signatures", _COSIGN),
-    *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "bench", "suite")),
+    _integration("bench", workers=_several(2, "loadfile")),
+    *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "suite")),
 )
 
 # A part has one cluster at a time: beside a third one, a node needs a minute to start.

@@ -1,0 +1,17 @@
+"""The commands of bench/ that need no cluster of three nodes run to their end."""
+
+import pytest
+
+from tests.integration.bench.short_runs import ALONE, run
+from veil.runtime.daemon import available
+
+WITH_CONTAINERS = ("bench.crowd", "bench.runtime")
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("name", ALONE)
+def test_the_command_runs(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    if name in WITH_CONTAINERS and (reason := available()):
+        pytest.skip(reason)
+    run(name, ALONE[name], monkeypatch)
+    assert ALONE[name].prints in capsys.readouterr().out
