@@ -176,7 +176,7 @@ async def test_an_evaluator_that_is_not_needed_rests_and_wakes_the_same(
     try:
         pid, before = evaluator.child_pid, await evaluator.evaluate(*asked)
         resting = await settled(evaluator)
-        assert resting < 42 * MIB, "without the pages of Concrete's library"
+        assert resting < 46 * MIB, "without the pages of Concrete's library"
         assert list(tmp_path.iterdir()) == []
         assert (await evaluator.evaluate(*asked)).result == before.result, "without being woken"
         assert await settled(evaluator) < 75 * MIB

@@ -3,7 +3,6 @@
 import pytest
 
 from tests.doubles.api import a_workload
-from tests.doubles.mesh.faults import Delay
 from tests.doubles.mesh.network import BLOB_GET
 from tests.unit.objects.world import Node, World, cluster, envelope_of, valid
 from veil.mesh.holders import get_from
@@ -25,11 +24,13 @@ async def applied(world: World) -> tuple[Envelope, Node, Contents]:
     return envelope, node, Contents(node.mesh, node.identity, node.projection)
 
 
-async def test_a_body_comes_from_the_home_node_where_a_search_would_take_too_long() -> None:
+async def test_only_the_home_node_is_asked_for_a_body() -> None:
     async with cluster(8) as world:
-        envelope, _, contents = await applied(world)
-        world.network.afflict(Delay(protocol=BLOB_GET, leg="request", delay_s=2.0))
+        envelope, node, contents = await applied(world)
+        node.mesh._members = dict(reversed(node.mesh._members.items()))  # a search would come to the home node last
         assert await contents.body(envelope) is not None
+        asked = [one.receiver for one in world.network.passed if (one.protocol, one.leg) == (BLOB_GET, "request")]
+        assert asked == [world.first.identity.peer_id]
 
 
 async def test_a_sealed_part_stays_with_the_home_node_and_its_copies() -> None:
