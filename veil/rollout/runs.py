@@ -10,7 +10,7 @@ from typing import NamedTuple
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.manifest.values.cron import CronSchedule
 from veil.types import Obj, rfc3339
-from veil.wire.placement.takeovers import PLACE_KEPT_MAX_S
+from veil.wire.placement.next_run import PLACE_KEPT_MAX_S
 
 MINUTE_S = 60
 

@@ -218,6 +218,7 @@ CHANGES: dict[str, Any] = {
     "unknown": {"later": b"\x01"},
     "together": True,
     "trial": True,
+    "pool": True,
     "apart": (Apart(by="Region"),),
     "node_affinity": ((LabelTest(key="disk", operator="Exists"),),),
     "datasets": (bytes(8),),

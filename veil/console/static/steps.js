@@ -17,6 +17,12 @@ export const STEPS = [
   ["Appended", [clear("the leaf"), , , clear("the leaf"), sealed("a salted hash")], ["log", "leaves", "leaf", "contract", "signed", "named"]],
 ];
 
+/** The steps of a replica that took over a place: it had no round. */
+const TAKEOVER = [
+  ["Taken over", [clear("the place, and that the replica fits it"), clear("the place"), , clear("exact resources, the template"), ,], ["takeover"]],
+  STEPS.at(-1),
+];
+
 /** What PARTIES saw instead, in a key epoch that does not seal its marks. */
 const UNSEALED = { Decrypted: [clear("at most the order of the nodes that have room"), clear("the same"), , , ,] };
 
@@ -26,7 +32,7 @@ export const sealsMarks = (epoch) => Boolean(epoch?.spec.circuits?.some(({ name 
 /** The audit's checks by step; those that belong to none come last. `noted`: the steps that the round's coordinator remembers. */
 export const checksOf = (audit, noted = [], marksSealed = true) => {
   const left = new Map(audit.checks.map((check) => [check.check, check]));
-  const steps = STEPS.map(([name, saw, about]) => {
+  const steps = (left.has("takeover") ? TAKEOVER : STEPS).map(([name, saw, about]) => {
     const checks = about.flatMap((check) => left.get(check) ?? []);
     for (const { check } of checks) left.delete(check);
     const after = noted.find(({ step }) => step === NOTED[name])?.afterMilliseconds;

@@ -10,7 +10,7 @@ from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import is_sidecar
 from veil.types import Obj
-from veil.wire.placement.takeovers import LABEL_NEXT_RUN
+from veil.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.wire.scalars import LABELS_MAX
 
 KIND = "CronJob"

@@ -8,7 +8,7 @@ from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.pools.plan import WaitingWorkload, pools_of
-from veil.node.pools.pool import Pool, PoolHost, delete_pool
+from veil.node.pools.pool import PlacePool, PoolHost, delete_pool
 from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import WORKLOAD, anchored
@@ -79,9 +79,9 @@ class PoolsCapability(Capability):
                 break
         for workloads in pools_of(await self._waiting()):
             self._pooled.update(key for workload in workloads for key in workload.keys)
-            self._begin(Pool(self._host, workloads, self._random.bytes(16)))
+            self._begin(PlacePool(self._host, workloads, self._random.bytes(16)))
 
-    def _begin(self, pool: Pool) -> None:
+    def _begin(self, pool: PlacePool) -> None:
         task = self._running[pool.envelope.object_id] = asyncio.create_task(pool.run(), name="a pool")
         task.add_done_callback(lambda _: self._running.pop(pool.envelope.object_id))
 

@@ -41,7 +41,7 @@ class PoolHost:
     tell: Callable[[OfferedPlaces | PoolWanted], None]
 
 
-class Pool:
+class PlacePool:
     def __init__(self, host: PoolHost, workloads: Sequence[WaitingWorkload], uid: bytes) -> None:
         self.envelope = envelope_for(workloads, uid)
         self._host = host

@@ -229,7 +229,7 @@ def candidates_are_complete(case: Case) -> Objection | None:
         return Objection(reasons.CANDIDATES_WRONG, "the draw of candidates is further ahead than the decisions so far allow")
     if isinstance(opened, DrawnOpen) and circuit:
         term, places = Term(opened.term), circuit.candidates
-        among = draws.Draws(view=view, found=found, term=term, able=able, places=places, replicas=opened.replicas)
+        among = draws.CandidateDraws(view=view, found=found, term=term, able=able, places=places, replicas=opened.replicas)
         expected = among.candidates(opened.draw)
     else:
         expected = candidates_of(found.seed, RoundId(case.open.round), able, circuit) if circuit else ()

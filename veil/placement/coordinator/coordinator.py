@@ -38,7 +38,7 @@ from veil.placement.log.leaves import key_of
 from veil.placement.ports import EpochParts, WantedReplica
 from veil.placement.rules.apart import NO_RULES, Tally
 from veil.placement.rules.company import has_company, strangers_of
-from veil.placement.rules.draws import Draws, places_max
+from veil.placement.rules.draws import CandidateDraws, places_max
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
 from veil.placement.rules.groups import group_size, places_with
 from veil.placement.rules.numbers import is_above, may_stay_above
@@ -429,7 +429,7 @@ class Coordinator:
         if not self.queue.is_admitted:
             return None
         term, replicas = self.local.ranking.term(), tuple(entry.wanted.replica for entry in group)
-        among = Draws(view=view, found=found, term=term, able=asked, places=circuit.candidates, replicas=replicas)
+        among = CandidateDraws(view=view, found=found, term=term, able=asked, places=circuit.candidates, replicas=replicas)
         sliced = next_slice(among, max((entry.search for entry in group), key=lambda one: one.draw), holders.values())
         fields = {
             "shard": shard_of(key.object_id),

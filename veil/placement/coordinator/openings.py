@@ -25,7 +25,7 @@ class RoundOpenings:
         self.local = local
         self._named: OrderedDict[RoundId, None] = OrderedDict()
 
-    def make(self, fields: dict[str, Any], among: draws.Draws, circuit: CircuitInfo, draw: int) -> Open:
+    def make(self, fields: dict[str, Any], among: draws.CandidateDraws, circuit: CircuitInfo, draw: int) -> Open:
         """Returns an opening with ``fields`` and its candidates: as many of the able nodes as the circuit takes."""
         if not draws.are_due(self.local.view):
             round = RoundId(self.local.random.bytes(16))

@@ -17,8 +17,9 @@ from veil.placement.rules.ranking import shard_of
 from veil.types import ClusterId, Digest, ObjectId, PeerId, RoundId
 from veil.wire.codec import canonical, encode, sha256
 from veil.wire.objects import Envelope, object_id
+from veil.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.wire.placement.rounds import Bound, Open
-from veil.wire.placement.takeovers import LABEL_NEXT_RUN, Takeover
+from veil.wire.placement.takeovers import Takeover
 from veil.wire.policy import FIRST_HAND_SINCE
 from veil.wire.signed import Signed, open_signed
 

@@ -57,7 +57,7 @@ def are_sliced(view: ClusterView) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Draws:
+class CandidateDraws:
     """Holds the draws for some replicas of a workload among the nodes ``able``, for a circuit of so many ``places``."""
 
     view: ClusterView

@@ -21,8 +21,9 @@ from veil.store.journal import Binding
 from veil.types import Digest, Figures, ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.objects import Resources
+from veil.wire.placement.next_run import PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Bound, InstanceStatus
-from veil.wire.placement.takeovers import PLACE_KEPT_MAX_S, OfferedPlaces
+from veil.wire.placement.takeovers import OfferedPlaces
 
 
 @dataclass(slots=True)

@@ -9,12 +9,6 @@ from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Bound, Replicas
 from veil.wire.scalars import Bytes32, UInt
 from veil.wire.signed import Signed
 
-LABEL_NEXT_RUN = "veil.dev/next-run"
-"""The label that names the workload which gets the places of this one's replicas once they have succeeded."""
-
-PLACE_KEPT_MAX_S = 15 * 60
-"""How long a node keeps a place for that workload."""
-
 
 class Takeover(Message, frozen=True, tag="veil/takeover.1"):
     """The coordinator offers replicas to the node that has places for them. Accept and Decline answer it, as they do an Offer."""

@@ -7,7 +7,7 @@ import pytest
 
 from veil.errors import ChainUnavailable
 from veil.node.pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
-from veil.node.pools.pool import Pool, PoolHost
+from veil.node.pools.pool import PlacePool, PoolHost
 from veil.placement.log.takeovers import wishes_of
 from veil.placement.settings import LAN
 from veil.types import ReplicaKey
@@ -111,7 +111,7 @@ class Cluster:
 @pytest.mark.parametrize("room", [3, 2, 0])
 async def test_a_pool_hands_out_the_places_that_it_got_and_is_deleted(room):
     cluster, began_s = Cluster(room), asyncio.get_running_loop().time()
-    pool = Pool(cluster.host, ALIKE, bytes(16))
+    pool = PlacePool(cluster.host, ALIKE, bytes(16))
     await pool.run()
     assert [one.keys[0] in cluster.placed for one in ALIKE] == [number < room for number in range(3)]
     assert cluster.deleted == [pool.envelope.name]
@@ -125,6 +125,6 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
         raise ChainUnavailable("no endpoint answers")
 
     cluster = Cluster(3)
-    await Pool(replace(cluster.host, create=fails), ALIKE, bytes(16)).run()
+    await PlacePool(replace(cluster.host, create=fails), ALIKE, bytes(16)).run()
     await asyncio.sleep(LAN.lease_s)
     assert (len(cluster.waits), cluster.deleted) == (len(ALIKE), [])

@@ -201,7 +201,7 @@ def test_a_workload_that_waits_for_others_says_so(table):
     table.clock.time_s += core.local.settings.commit_s / 2
     core.look_again()
     status, _ = reports.shown[later.key]
-    assert (status.reason, "turn" in status.message) == (reasons.PLACING, True)
+    assert (status.reason, status.message) == (reasons.PLACING, "it waits for the committee: it is next")
 
 
 def test_whom_members_see_alive_is_asked_in_the_next_round(table):

@@ -14,7 +14,7 @@ from tests.unit.placement.simulator.nodes import SMALL
 from veil.placement import reasons
 from veil.placement.coordinator.waiting.search import SLICES_PER_RETRY
 from veil.placement.ports import Asker
-from veil.placement.rules.draws import Draws
+from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored
 from veil.wire.codec import sha256
 from veil.wire.objects import encode_envelope, read_envelope
@@ -49,7 +49,7 @@ def draws_among(nodes, own, *, fewest=8, data=()):
     view.least, view.fewest, view.of = FIRST_HAND_SINCE, fewest, Asker(frozenset({"0xowner"}))
     workload = Workload("web", 3, SMALL, [identity_of(0).peer_id], 1, places=tuple(place_of(peers[number]) for number in data))
     view.add(*workload.rows())
-    return peers, Draws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
+    return peers, CandidateDraws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
 
 
 @settings(max_examples=60, deadline=None)

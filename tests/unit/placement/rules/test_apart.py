@@ -16,7 +16,7 @@ from veil.placement import reasons
 from veil.placement.coordinator.offers import OffersApart
 from veil.placement.rules.apart import NodeShare, Tally, excluded_nodes
 from veil.placement.rules.decision import shown_max
-from veil.placement.rules.draws import Draws
+from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored, circuit_of
 from veil.placement.rules.policies import SPREAD
 from veil.wire.apart import Apart
@@ -87,7 +87,7 @@ def answer_to(table, exclusions, candidates, **more):
     """Returns a member's answer to a round that asks only these nodes."""
     opened, found = table.opened(**more), anchored(table.view, table.workload.id)
     circuit, asked = circuit_of(table.key_epoch, opened.circuit), [table.peers[number] for number in candidates]
-    listed = Draws(view=table.view, found=found, term=table.term, able=asked, places=circuit.candidates).candidates(0)
+    listed = CandidateDraws(view=table.view, found=found, term=table.term, able=asked, places=circuit.candidates).candidates(0)
     member = Asked(table)
     request = table.request(candidates=listed, excluded=tuple(one.peer for one in exclusions), exclusions=exclusions, **more)
     member.give_telemetry()

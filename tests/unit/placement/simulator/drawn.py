@@ -3,7 +3,7 @@
 import msgspec
 
 from tests.unit.placement.simulator.table import Table
-from veil.placement.rules.draws import Draws
+from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored, circuit_of, eligible
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 from veil.wire.policy import STRICT_SINCE
@@ -21,7 +21,7 @@ class DrawnTable(Table):
         if "candidates" not in changes:
             found, circuit = anchored(self.view, self.workload.id), circuit_of(self.key_epoch, plain.circuit)
             able = eligible(self.view, found.envelope) - set(plain.excluded)
-            among = Draws(view=self.view, found=found, term=plain.term, able=able, places=circuit.candidates)
+            among = CandidateDraws(view=self.view, found=found, term=plain.term, able=able, places=circuit.candidates)
             fields["candidates"] = among.candidates(draw)
         made = DrawnOpen(**(fields | {"round": bytes(16)}), draw=draw)
         name = round_name(made, self.peers[self.coordinator if by is None else by])

@@ -1,4 +1,4 @@
-"""Rollouts and Jobs end well while messages are lost or forged, nodes crash and the chain reorganises. A failure names its seed."""
+"""Rollouts and Jobs end well while messages are lost or forged, nodes crash and the chain reorganises."""
 
 import pytest
 

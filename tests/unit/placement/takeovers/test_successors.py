@@ -8,8 +8,9 @@ from tests.unit.placement.simulator.nodes import NODE, SMALL
 from tests.unit.placement.takeovers.succession import HOME, ROOMY, SuccessionWorld
 from veil.placement.log.takeovers import POOL_MAX_S
 from veil.rollout.strategy import Strategy, StrategyType
+from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import ContentKeyShare
-from veil.wire.placement.takeovers import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S, OfferedPlaces, PoolWanted, Takeover
+from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
 from veil.wire.placement.waiting import TryAgain
 from veil.wire.policy import STRICT_SINCE
 

@@ -56,7 +56,7 @@ export const Rounds = ({ rest: [name], go }) => {
   const [filter, found] = useFilter(all ? rows : rows.filter(({ instance }) => instance), "placements", (one) => `${ofWhat(one)} ${one.instance?.status.node} ${one.metadata.name}`);
   if (name) return html`<${Round} name=${name} />`;
   return html`<h1>Rounds</h1><${Away} of=${placements} />
-    <p>Each placement was decided on encrypted figures. Open one to see who saw what, and to have it checked. A workload's page also has its rounds that placed nothing.</p>
+    <p>Each placement was decided on encrypted figures, or took over a place that was. Open one to see who saw what, and to have it checked. A workload's page also has its rounds that placed nothing.</p>
     <div class="bar">${filter}<label><input type="checkbox" checked=${all} onChange=${(event) => setAll(event.target.checked)} /> include other namespaces' placements (hashes only)</label></div>
     <${Table} label="Rounds" columns=${COLUMNS} rows=${found} open=${({ metadata }) => go("rounds", metadata.name)} empty=${placements.whole && "none of this node's namespaces"} />
     <${Command}>veil get placements<//>`;

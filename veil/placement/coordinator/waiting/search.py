@@ -7,7 +7,7 @@ ask a few slices each, because a waiting replica may cost few decisions (:mod:`v
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 
-from veil.placement.rules.draws import Draws, are_sliced, is_any_draw_allowed
+from veil.placement.rules.draws import CandidateDraws, are_sliced, is_any_draw_allowed
 from veil.types import PeerId
 
 SLICES_PER_RETRY = 4
@@ -52,7 +52,7 @@ class Slice:
     sought: frozenset[PeerId] = frozenset()
 
 
-def next_slice(draws: Draws, search: RoomSearch, holders: Collection[PeerId]) -> Slice:
+def next_slice(draws: CandidateDraws, search: RoomSearch, holders: Collection[PeerId]) -> Slice:
     """Returns what the search asks next. ``holders`` have a replica of a workload for every node already."""
     if not are_sliced(draws.view):
         return Slice(search.draw)
