@@ -11,11 +11,13 @@ CITED = {
     for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
     for found in re.finditer(r"python\s+-m\s+(bench(?:\.\w+)+)([^`\n]*)", page.read_text())
 }
+IN_VIRTUAL_TIME = {f"bench.{name}" for name in ("day", "growth") if (ROOT / f"tests/unit/bench/test_{name}.py").exists()}
+"""Their short runs are unit tests."""
 
 
 def test_each_cited_command_has_a_short_run() -> None:
     assert CITED
-    assert {name for name, _ in CITED} - ALONE.keys() - ON_A_CLUSTER.keys() == set(), (
+    assert {name for name, _ in CITED} - ALONE.keys() - ON_A_CLUSTER.keys() - IN_VIRTUAL_TIME == set(), (
         "add it to tests/integration/bench/short_runs.py"
     )
 
