@@ -22,9 +22,8 @@ WOKEN_BY_BINDINGS = (Duty.AGENT, Duty.APPENDS)
 WOKEN_BY_KIND = {
     "Namespace": (Duty.STATUS,),
     "PersistentVolumeClaim": (Duty.AGENT, Duty.DATA),
-    "Service": (Duty.SERVICES,),
 }
-"""Every change of these kinds wakes these loops. What a Workload or an Instance wakes depends on the change."""
+"""Every change of these kinds wakes these loops. What a Workload, an Instance or a Service wakes depends on the change."""
 
 
 def woken_by_mesh(loops: Sequence[Periodic]) -> list[str]:
@@ -60,7 +59,12 @@ def wake_on_changes(
             wake(Duty.STATUS)
         wake(*_records_of(event.object))
 
+    def service_changed(event: WatchEvent) -> None:
+        if not event.is_of_status:  # the loop writes the status itself, whenever the number of ready replicas changes
+            wake(Duty.SERVICES)
+
     projection.subscribe(chain_moved)
+    store.subscribe("Service", service_changed)
     store.subscribe("Workload", workload_changed)
     store.subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
     for kind in by_kind:

@@ -52,6 +52,16 @@ class WatchEvent:
     before: Obj | None = None
     """What it replaced."""
 
+    @property
+    def is_of_status(self) -> bool:
+        """True if nothing but the object's status has changed."""
+        before = self.before
+        return self.type == "MODIFIED" and before is not None and _without_status(before) == _without_status(self.object)
+
+
+def _without_status(obj: Obj) -> Obj:
+    return obj | {"status": None, "metadata": obj["metadata"] | {"resourceVersion": ""}}
+
 
 class _Window:
     """The newest events of one kind, and what wakes those who wait for the next one."""

@@ -76,3 +76,11 @@ def test_other_kinds_wake_by_the_table() -> None:
     world = World()
     assert woken_by(world, lambda: world.store.put({"kind": "Service", "metadata": {"name": "web"}})) == {Duty.SERVICES}
     assert woken_by(world, lambda: world.store.put({"kind": "Event", "metadata": {"name": "web"}})) == set()
+
+
+def test_the_status_of_a_service_wakes_nothing() -> None:
+    world = World()
+    web = world.store.put({"kind": "Service", "metadata": {"name": "web"}})
+    assert woken_by(world, lambda: world.store.put(web | {"status": {"conditions": []}})) == set()
+    assert woken_by(world, lambda: world.store.put(web | {"spec": {"type": "NodePort"}})) == {Duty.SERVICES}
+    assert woken_by(world, lambda: world.store.delete("Service", "", "web")) == {Duty.SERVICES}
