@@ -74,9 +74,10 @@ class InstanceEvents:
         events = sorted(self._store.list("Event"), key=_last)
         oldest = rfc3339(now_s - TTL_S)
         excess = max(0, len(events) - TOTAL_MAX)
-        for index, event in enumerate(events):
-            if index < excess or _last(event) < oldest:
-                self._store.delete("Event", event["metadata"]["namespace"], event["metadata"]["name"])
+        with self._store.batch():
+            for index, event in enumerate(events):
+                if index < excess or _last(event) < oldest:
+                    self._store.delete("Event", event["metadata"]["namespace"], event["metadata"]["name"])
         self._names = self._by_instance()
 
     def note(self, of: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
