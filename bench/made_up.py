@@ -44,7 +44,7 @@ from veil.wire.codec import decode, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, object_id
-from veil.wire.peers.services import PADDED_BYTES, ServicePortReply, ServicesQuestion
+from veil.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
 from veil.wire.placement.renewals import Renewals
 from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
@@ -254,8 +254,8 @@ class MadeUpCluster:
                 other.question = other.question or self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE)))
                 answer = await self._deliver(peer, SERVICES, other.question)
                 self.answered_bytes += len(answer)
-                if b"veil/service-ticket" in answer[-3 * PADDED_BYTES :]:
-                    other.question = self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE, known=sha256(answer))))
+                if (sent := decode(answer, ServicesPatch).patch) is not None:
+                    other.question = self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE, known=sent.digest)))
             self.switch("")
 
     def _sealed(self, sender: PeerId, protocol: str, payload: bytes) -> bytes:

@@ -121,6 +121,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "restart-one/1": (Content.COMMANDS,),
     "rounds/1": (Content.PLACES,),
     "services/2": (Content.NAMES,),
+    "services/3": (Content.NAMES,),
     "source-events/1": (Content.SEALED,),
     "sources/1": (Content.SEALED,),
     "use/1": (Content.LOGS,),

@@ -93,6 +93,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "service-meeting/1": [ServiceMeetingAsked(waiter=winner)],
         "service-wanted/1": [ServiceWanted(places=())],
         "services/2": [ServicesQuestion(namespace=SPACE)],
+        "services/3": [ServicesQuestion(namespace=SPACE)],
         "soon/1": [b""],
         "source-events/1": [of],
         "sources/1": [of],

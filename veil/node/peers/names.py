@@ -1,6 +1,6 @@
 """A home node keeps its answer about the names of a namespace, and works out again only what has changed.
 
-Every node with an Instance of the namespace asks every few seconds, and nearly always has the answer already.
+Every node with an Instance of the namespace asks every few seconds, and nearly always has the answer already, or a recent one.
 """
 
 import math
@@ -18,6 +18,7 @@ from veil.types import Clock, Obj, ObjectId, PeerId
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies
 from veil.wire.objects import KINDS, object_id
+from veil.wire.peers.patches import Patch, RecentContents
 from veil.wire.peers.services import (
     NAMED_MAX,
     SERVICE_PORTS_MAX,
@@ -61,6 +62,8 @@ class _Known:
     services: dict[str, tuple[NamedService, bytes]] = field(default_factory=dict)
     """What ``answer`` was made of, also encoded."""
     answer: PreparedAnswer | None = None
+    recent: RecentContents = field(default_factory=RecentContents)
+    """The shared answers that other nodes were given."""
 
 
 class KnownNames:
@@ -86,7 +89,7 @@ class KnownNames:
 
     def _stored(self, event: WatchEvent) -> None:
         after = event.object
-        if event.type != "MODIFIED" or event.before is None or _without_status(event.before) != _without_status(after):
+        if not event.is_of_status:
             namespace = object_id(after["metadata"]["name"], "")[:16] if after["kind"] == "Namespace" else _namespace_of(after)
             if (known := self._known.get(namespace)) is not None:
                 known.is_outdated = True
@@ -129,6 +132,12 @@ class KnownNames:
         known.reported.clear()
         known.answer = known.answer or PreparedAnswer(known.services.values(), written.policies)
         return known.answer
+
+    def patch(self, namespace: bytes, known: bytes) -> Patch:
+        """Returns what leads from the shared answer with the digest ``known`` to the present one."""
+        answer, recent = self.answer(namespace), self._known[namespace].recent
+        recent.advance(answer.shared_pieces, answer.shared_digest)
+        return recent.patch(known)
 
     def _service(self, namespace: str, one: Listed, before: tuple[NamedService, bytes] | None) -> tuple[NamedService, bytes]:
         service = NamedService(
@@ -191,7 +200,3 @@ class KnownNames:
 
 def _namespace_of(obj: Obj) -> bytes:
     return object_id(obj["metadata"].get("namespace", ""), "")[:16]
-
-
-def _without_status(obj: Obj) -> Obj:
-    return obj | {"status": None, "metadata": obj["metadata"] | {"resourceVersion": ""}}

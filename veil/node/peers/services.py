@@ -2,13 +2,14 @@
 connections.
 
 Home nodes know already which replicas are ready, and on which nodes: winners renew there. A node that runs an Instance of a
-namespace may ask, and is given a ticket with the answer. What was heard last holds while nobody answers.
+namespace may ask, and is given a ticket with the answer. What was heard last holds while nobody answers. A node that has a
+recent answer is sent only what differs from it.
 """
 
 import asyncio
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from msgspec import structs
 
@@ -34,14 +35,18 @@ from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, rfc3339
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import KINDS, object_id
-from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesQuestion
+from veil.wire.peers.patches import patched
+from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-SERVICES = "services/2"
+SERVICES = "services/3"
+WHOLE_SERVICES = "services/2"
+"""Is answered with all names or none. Nodes of 0.7.0 know only this request."""
+
 NOTHING = PreparedAnswer(None, None).encoded(None)
-"""The answer to a node that runs nothing of the namespace, or knows it all."""
+"""The whole answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
 """As often as winners tell home nodes."""
@@ -57,15 +62,19 @@ OPENED_S = 15.0
 class _Heard:
     """Holds what a home node last answered about one namespace."""
 
-    digest: bytes
     services: tuple[NamedService, ...]
     ticket: Signed | None
     policies: bytes
     """NamespacePolicies; empty for none."""
+    digest: bytes = b""
+    """Of the whole answer as it came; empty if it came as a patch."""
+    shared: bytes = b""
+    """The shared answer, to which the next patch refers; empty if no patch came."""
+    shared_digest: bytes = b""
 
     @classmethod
-    def of(cls, answer: ServicesAnswer | PreparedAnswer, ticket: Signed | None, digest: bytes = b"") -> "_Heard":
-        return cls(digest, answer.services or (), ticket, encode(answer.policies) if answer.policies is not None else b"")
+    def of(cls, answer: ServicesAnswer | PreparedAnswer, ticket: Signed | None) -> "_Heard":
+        return cls(answer.services or (), ticket, encode(answer.policies) if answer.policies is not None else b"")
 
 
 class ServiceDirectory:
@@ -105,6 +114,7 @@ class ServiceDirectory:
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
         member.mesh.serve(SERVICES, self._serve)
+        member.mesh.serve(WHOLE_SERVICES, self._serve_whole)
 
     @property
     def waits(self) -> bool:
@@ -230,19 +240,45 @@ class ServiceDirectory:
             self._heard[name] = _Heard.of(self._names.answer(namespace), self._ticket(namespace, self._identity.peer_id))
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
-        question = encode(ServicesQuestion(namespace=namespace, known=before.digest if before else b""))
         for home in (home for home in homes if home in alive):
             try:
-                raw = await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S)
-                answer = decode(raw, ServicesAnswer)
+                heard = await self._fetch(home, namespace, before)
             except VeilError as error:
                 log.debug("%s does not report the services in %s: %s", peer_id_text(home)[-8:], name, error.message)
                 continue
-            if answer.services is not None:
-                self._heard[name] = _Heard.of(answer, answer.ticket, sha256(raw))
+            if heard is not None:
+                self._heard[name] = heard
             if name in self._heard:
                 return True
         return False
+
+    async def _fetch(self, home: PeerId, namespace: bytes, before: _Heard | None) -> _Heard | None:
+        """Returns what ``home`` answers, or None if it has nothing to add. Raises VeilError.
+
+        The node asks for the whole answer if it gets no patch that fits. Both requests share one deadline, so that a silent
+        home node does not hold up the next for longer.
+        """
+        until_s = self._clock.monotonic_s() + ASK_DEADLINE_S
+        try:
+            return await self._fetch_patch(home, namespace, before)
+        except VeilError as error:
+            if (left_s := until_s - self._clock.monotonic_s()) <= 0:
+                raise
+            log.debug("asking %s for all names of a namespace: %s", peer_id_text(home)[-8:], error.message)
+        question = encode(ServicesQuestion(namespace=namespace, known=before.digest if before else b""))
+        raw = await self._mesh.request(home, WHOLE_SERVICES, question, deadline_s=left_s)
+        answer = decode(raw, ServicesAnswer)
+        return None if answer.services is None else replace(_Heard.of(answer, answer.ticket), digest=sha256(raw))
+
+    async def _fetch_patch(self, home: PeerId, namespace: bytes, before: _Heard | None) -> _Heard | None:
+        question = encode(ServicesQuestion(namespace=namespace, known=before.shared_digest if before else b""))
+        answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S), ServicesPatch)
+        if answer.patch is None:
+            return None
+        if before is not None and answer.patch.digest == before.shared_digest:
+            return replace(before, ticket=answer.ticket)
+        shared = patched(before.shared if before else b"", answer.patch)
+        return replace(_Heard.of(decode(shared, ServicesAnswer), answer.ticket), shared=shared, shared_digest=answer.patch.digest)
 
     def _services(self, name: str) -> list[Service]:
         """What was heard; before that, what was known when the node ended."""
@@ -298,13 +334,22 @@ class ServiceDirectory:
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)
-        if self._identity.peer_id not in self._projection.namespace(question.namespace).homes:
-            raise Forbidden("this node is not a home node of the namespace")
-        runs = self._names.runs(sender, question.namespace)
-        if not self._access.told(SERVICES, sender, question.namespace, [Party.WINNER] if runs else []):
-            return NOTHING  # or it has just begun to run one, and winners have not said so yet
+        if not self._may_read(SERVICES, sender, question.namespace):
+            return encoded_patch(None, None)
+        return encoded_patch(self._names.patch(question.namespace, question.known), self._ticket(question.namespace, sender))
+
+    async def _serve_whole(self, sender: PeerId, payload: bytes) -> bytes:
+        question = decode(payload, ServicesQuestion)
+        if not self._may_read(WHOLE_SERVICES, sender, question.namespace):
+            return NOTHING
         answer, ticket = self._names.answer(question.namespace), self._ticket(question.namespace, sender)
         return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
+
+    def _may_read(self, request: str, sender: PeerId, namespace: bytes) -> bool:
+        """False also for a node that has just begun to run an Instance, until it has renewed here. Raises Forbidden."""
+        if self._identity.peer_id not in self._projection.namespace(namespace).homes:
+            raise Forbidden("this node is not a home node of the namespace")
+        return bool(self._access.told(request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []))
 
     def _ticket(self, namespace: bytes, asker: PeerId) -> Signed:
         return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())

@@ -17,6 +17,7 @@ from veil.wire.names import LABEL, Label
 from veil.wire.network_policies import NamespacePolicies, Protocol
 from veil.wire.network_policies import Port as Port
 from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Name
+from veil.wire.peers.patches import Patch
 from veil.wire.placement.rounds import Index
 from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 from veil.wire.signed import Signed
@@ -53,7 +54,7 @@ class ServicesQuestion(Message, frozen=True, tag="veil/services-question.1"):
 
     namespace: Bytes16
     known: OptionalDigest = b""
-    """Digest of the answer that the asker has; empty for none."""
+    """Digest of the answer that the asker has; empty for none. To get a ServicesPatch, that of the shared answer."""
 
 
 class ReadyReplica(Message, frozen=True, tag="veil/ready-replica.1"):
@@ -104,6 +105,22 @@ class ServicesAnswer(Message, frozen=True, tag="veil/services-answer.2"):
     padding: Annotated[bytes, Meta(max_length=2 * PADDED_BYTES)] = b""
 
 
+class ServicesPatch(Message, frozen=True, tag="veil/services-patch.1"):
+    """Answers a ServicesQuestion with what differs from the known answer; without a patch where the asker has no right to one."""
+
+    patch: Patch | None
+    """Leads to the shared answer: the ServicesAnswer without ticket and padding, which is the same for all askers."""
+    ticket: Signed | None
+    """A ServiceTicket comes with every patch."""
+    padding: Annotated[bytes, Meta(max_length=2 * PADDED_BYTES)] = b""
+
+
+def encoded_patch(patch: Patch | None, ticket: Signed | None) -> bytes:
+    """Returns a ServicesPatch, with the padding that makes its size a multiple of PADDED_BYTES. Raises LimitExceeded."""
+    data = encode(ServicesPatch(patch=patch, ticket=ticket)).removesuffix(canonical(b""))
+    return data + _padding(len(data))
+
+
 class ServiceTicket(Message, frozen=True, tag="veil/service-ticket.1"):
     """A home node states that ``peer`` runs an Instance of the namespace, and may reach the others."""
 
@@ -151,8 +168,14 @@ class PreparedAnswer:
         self.policies = policies
         parts = [_array_head(len(ServicesAnswer.__struct_fields__) + 1), canonical(ServicesAnswer.__struct_config__.tag)]
         parts += [canonical(None)] if services is None else [_array_head(len(services)), *(data for _, data in services)]
-        self._head = b"".join([*parts, _optional(policies)])
+        parts += _policy_pieces(policies)
+        self._head = b"".join(parts)
         self._hash = hashlib.sha256(self._head)
+        self.shared_pieces = (*parts, canonical(None) + canonical(b""))
+        """The answer without ticket and padding, cut so that a change of one workload or service leaves the other pieces."""
+        shared = self._hash.copy()
+        shared.update(self.shared_pieces[-1])
+        self.shared_digest = Digest(shared.digest())
 
     def encoded(self, ticket: Signed | None) -> bytes:
         """Returns the whole answer, with the padding that makes its size a multiple of PADDED_BYTES."""
@@ -166,8 +189,23 @@ class PreparedAnswer:
 
     def _tail(self, ticket: Signed | None) -> bytes:
         data = _optional(ticket)
-        without = len(self._head) + len(data) + len(canonical(bytes(PADDED_BYTES)))
-        return data + canonical(bytes(PADDED_BYTES + -without % PADDED_BYTES))
+        return data + _padding(len(self._head) + len(data))
+
+
+def _padding(before_bytes: int) -> bytes:
+    """Returns the last field of an answer whose other fields take ``before_bytes``."""
+    least = before_bytes + len(canonical(bytes(PADDED_BYTES)))
+    return canonical(bytes(PADDED_BYTES + -least % PADDED_BYTES))
+
+
+def _policy_pieces(policies: NamespacePolicies | None) -> list[bytes]:
+    """Returns the canonical bytes of ``policies``, with a piece for each workload and each policy."""
+    if policies is None:
+        return [canonical(None)]
+    pieces = [_array_head(len(policies.__struct_fields__) + 1), canonical(policies.__struct_config__.tag)]
+    for items in (policies.workloads, policies.policies):
+        pieces += [_array_head(len(items)), *map(encode, items)]
+    return pieces
 
 
 def _optional(message: Message | None) -> bytes:

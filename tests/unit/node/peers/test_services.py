@@ -15,7 +15,7 @@ from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.reachability import Reachability
-from veil.node.peers.services import OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
+from veil.node.peers.services import OPENED_S, TRIES_MAX, WHOLE_SERVICES, ServiceDirectory
 from veil.services.policies import policies_of
 from veil.services.state import DIALS_OUT, CarrierState, ServedInstance, StateFile
 from veil.services.supervisor import CarrierSupervisor
@@ -341,13 +341,13 @@ async def test_a_home_node_knows_without_asking(scene: Scene) -> None:
 async def test_who_runs_nothing_there_is_told_nothing(scene: Scene) -> None:
     """Nor is who asks a node that is no home; what the asker has already is not sent again."""
     world, question = scene.world, encode(ServicesQuestion(namespace=SPACE))
-    answer = await world.far.request(world.identity.peer_id, SERVICES, question)
+    answer = await world.far.request(world.identity.peer_id, WHOLE_SERVICES, question)
     known = ServicesQuestion(namespace=SPACE, known=sha256(answer))
-    again = await world.far.request(world.identity.peer_id, SERVICES, encode(known))
+    again = await world.far.request(world.identity.peer_id, WHOLE_SERVICES, encode(known))
     assert decode(again, ServicesAnswer).services is None
     assert (len(answer) % 1024, len(again) % 1024) == (0, 0)
     scene.ready(0, world.identity.peer_id)
-    nothing = decode(await world.far.request(world.identity.peer_id, SERVICES, question), ServicesAnswer)
+    nothing = decode(await world.far.request(world.identity.peer_id, WHOLE_SERVICES, question), ServicesAnswer)
     assert (nothing.services, nothing.ticket) == (None, None)
     with pytest.raises(MeshUnavailable):
-        await world.mesh.request(world.other.peer_id, SERVICES, question)
+        await world.mesh.request(world.other.peer_id, WHOLE_SERVICES, question)

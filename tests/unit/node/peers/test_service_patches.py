@@ -1,0 +1,155 @@
+"""A node that has a recent answer about names gets what differs, and ends with what the whole answer says."""
+
+import asyncio
+from pathlib import Path
+from random import Random
+
+import pytest
+from msgspec import structs
+
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.peers.test_services import READY, SPACE, WEB, Scene
+from veil.errors import MeshUnavailable
+from veil.node.peers.names import LISTED_S, KnownNames
+from veil.node.peers.reachability import ASK_DEADLINE_S
+from veil.node.peers.services import SERVICES, WHOLE_SERVICES
+from veil.services.tickets import STEP_S
+from veil.types import PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
+from veil.wire.placement.rounds import InstanceStatus
+
+pytestmark = pytest.mark.looptime
+
+UNREADY = InstanceStatus(phase="Running")
+SELECTING = {"selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]}
+TEMPLATE = {"containers": [{"name": "main", "image": "busybox", "ports": [{"containerPort": 80}]}]}
+
+
+class Asking:
+    """Stands between the asking node and the home node: notes each answer's size, and spoils answers as ``fault`` says."""
+
+    def __init__(self, scene: Scene) -> None:
+        self.scene = scene
+        self.fault = ""
+        self._answers: list[tuple[str, int]] = []
+        self._request = scene.world.far.request
+        scene.world.far.request = self.request  # type: ignore[method-assign]
+        assert scene.far._carrier is not None
+        scene.far._carrier.tell([WEB])
+
+    async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
+        if protocol not in (SERVICES, WHOLE_SERVICES):
+            return await self._request(peer, protocol, payload, deadline_s=deadline_s)
+        if (self.fault, protocol) == ("old home", SERVICES):
+            raise MeshUnavailable(f"the node does not serve {protocol}")
+        raw = await self._request(peer, protocol, payload, deadline_s=deadline_s)
+        self._answers.append((protocol, len(raw)))
+        if self.fault == "lost":
+            await asyncio.sleep(deadline_s)
+            raise MeshUnavailable("no answer in time")
+        if (self.fault, protocol) == ("wrong", SERVICES) and (answer := decode(raw, ServicesPatch)).patch is not None:
+            return encoded_patch(structs.replace(answer.patch, steps=()), answer.ticket)
+        return raw
+
+    async def ask(self, fault: str = "") -> list[tuple[str, int]]:
+        """Returns the request and the size of each answer that the home node gave."""
+        self.fault, self._answers = fault, []
+        await self.scene.far._ask("default")
+        return self._answers
+
+    async def check(self) -> None:
+        """Compares what the node has with the answer that a node of 0.7.0 gets."""
+        question = encode(ServicesQuestion(namespace=SPACE))
+        whole = decode(await self._request(self.scene.world.identity.peer_id, WHOLE_SERVICES, question), ServicesAnswer)
+        heard, policies = self.scene.far._heard["default"], encode(whole.policies) if whole.policies else b""
+        assert (heard.services, heard.policies, heard.ticket) == (whole.services, policies, whole.ticket)
+
+
+@pytest.fixture
+async def asking(tmp_path: Path) -> Asking:
+    return Asking(await Scene(tmp_path).start())
+
+
+async def change(scene: Scene, random: Random) -> None:
+    world, name = scene.world, random.choice(["a", "hello", "m", "z"])
+    match random.randrange(9):
+        case 0 | 1 | 2:
+            peer = random.choice([world.identity.peer_id, world.other.peer_id])
+            scene.ready(random.randint(1, 2), peer, random.choice([READY, UNREADY]))
+        case 3:
+            scene.put("Service", name, SELECTING | {"publishNotReadyAddresses": random.random() < 0.5})
+        case 4:
+            scene.put("Workload", f"{name}-too", {"template": TEMPLATE})
+        case 5:
+            scene.put("NetworkPolicy", name, {"podSelector": {"matchLabels": {"app": name}}, "ingress": []})
+        case 6:
+            for kind, called in random.sample([("Service", name), ("NetworkPolicy", name), ("Workload", f"{name}-too")], 2):
+                world.store.delete(kind, "default", called)
+        case 7:  # the home node restarts
+            scene.home._names = KnownNames(world.store, world.projection, scene.reports, LoopClock())
+        case 8:  # another node asks
+            scene.home._names.patch(SPACE, b"")
+    await asyncio.sleep(random.choice([0, LISTED_S]))
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_the_patched_answer_is_the_whole_one_whatever_happened_before(asking: Asking, seed: int) -> None:
+    random = Random(seed)
+    for _ in range(40):
+        for _ in range(random.randrange(4)):
+            await change(asking.scene, random)
+        answers = await asking.ask(fault := random.choice(["", "", "", "", "lost", "wrong", "old home"]))
+        assert all(size % PADDED_BYTES == 0 for _, size in answers)
+        assert fault or [request for request, _ in answers] == [SERVICES], "a patch fits without the whole answer's help"
+        if fault != "lost":
+            await asking.check()
+
+
+@pytest.mark.parametrize("with_policy", [False, True])
+async def test_a_change_among_many_names_takes_no_more_bytes_than_none(asking: Asking, with_policy: bool) -> None:
+    scene = asking.scene
+    for number in range(300):
+        scene.put("Workload", f"web-{number}", {"template": TEMPLATE})
+    if with_policy:
+        scene.put("NetworkPolicy", "closed", {"podSelector": {}, "ingress": []})
+    ((_, whole),), unchanged = await asking.ask(), await asking.ask()
+    assert whole > 10 * unchanged[0][1]
+    scene.ready(1, scene.world.identity.peer_id)
+    await asyncio.sleep(LISTED_S)
+    assert await asking.ask() == unchanged == [(SERVICES, 2 * PADDED_BYTES)]
+    await asking.check()
+
+
+async def test_a_home_node_of_the_last_release_sends_its_answer_once(asking: Asking) -> None:
+    for number in range(50):
+        asking.scene.put("Service", f"web-{number}", SELECTING)
+    (first,), (second,) = await asking.ask("old home"), await asking.ask("old home")
+    assert first[1] > second[1] == 2 * PADDED_BYTES
+    await asking.check()
+
+
+async def test_a_silent_home_node_takes_one_deadline(asking: Asking) -> None:
+    began_s = LoopClock().monotonic_s()
+    assert [request for request, _ in await asking.ask("lost")] == [SERVICES]
+    assert LoopClock().monotonic_s() - began_s == pytest.approx(ASK_DEADLINE_S)
+
+
+async def test_a_ticket_is_renewed_while_the_names_stay(asking: Asking) -> None:
+    await asking.ask()
+    before = asking.scene.far._heard["default"]
+    await asyncio.sleep(STEP_S)
+    await asking.ask()
+    after = asking.scene.far._heard["default"]
+    assert after.services is before.services
+    assert after.ticket not in (None, before.ticket)
+
+
+async def test_a_node_that_runs_nothing_there_gets_no_patch_for_the_answer_that_it_has(asking: Asking) -> None:
+    scene, world = asking.scene, asking.scene.world
+    await asking.ask()
+    question = encode(ServicesQuestion(namespace=SPACE, known=scene.far._heard["default"].shared_digest))
+    scene.ready(0, world.identity.peer_id)
+    assert await world.far.request(world.identity.peer_id, SERVICES, question) == encoded_patch(None, None)
+    with pytest.raises(MeshUnavailable):
+        await world.mesh.request(world.other.peer_id, SERVICES, question)
