@@ -266,8 +266,10 @@ class Core:
         """Takes all that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
         for signed in answer.renewals:
             self._renewed(sender, self.leases.opened(sender, signed))
-        self.coordinator.shards.heard_all_of(sender, answer.shards)
-        return self._shown(self.coordinator.tick())
+        shards, listening = self.coordinator.shards, self.coordinator.shards.listening
+        shards.heard_all_of(sender, answer.shards)
+        has_ended = shards.listening != listening  # a tick looks at every replica, so not each node's answer gets one
+        return self._shown(self.coordinator.tick()) if has_ended else []
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
         """Takes a coordinator's word on a replica that waits. Raises SignatureInvalid or WireInvalid."""

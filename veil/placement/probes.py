@@ -49,9 +49,9 @@ class PeerProbes:
             return []
         self._look_s = now + settings.commit_s / PROBES_PER_PATIENCE
         members = self.local.committee()
-        nodes = {row.peer for row in self.local.view.nodes() if row.is_member}
+        nodes = self.local.view.nodes().members.keys()
         self._watched = (nodes if self.local.peer in members else nodes & members) - {self.local.peer}
-        gone = sorted(peer for peer in self._watched if self.local.liveness.gone(peer))
+        gone = sorted(filter(self.local.liveness.gone, self._watched))
         self._accused = {peer: self._accused.get(peer) or _Accused(now) for peer in gone}
         due = [peer for peer in gone if now >= self._accused[peer].due_s]
         for peer in due:

@@ -1,40 +1,12 @@
 """A node's work does not grow with the square. Work is counted in executed lines of ``veil``, which no machine changes."""
 
 import json
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
-from types import FrameType
-from typing import Any
 
 import pytest
 
-import veil
 from bench import growth
 from bench.made_up import in_virtual_time
-
-PACKAGE = str(Path(veil.__file__).parent)
-
-
-@contextmanager
-def lines_counted() -> Iterator[growth.Meter]:
-    """Yields a meter that counts from its first reading on."""
-    count, before = 0, sys.gettrace()
-
-    def line(frame: FrameType, event: str, _: Any) -> Any:
-        nonlocal count
-        count += 1
-        return line
-
-    def meter() -> float:
-        sys.settrace(lambda frame, *_: line if frame.f_code.co_filename.startswith(PACKAGE) else None)
-        return count
-
-    try:
-        yield meter
-    finally:
-        sys.settrace(before)
+from tests.doubles.lines import lines_counted
 
 
 def write_lines(objects: int) -> dict[str, float]:

@@ -19,8 +19,8 @@ def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:
 
     An organisation counts if it operates a member, or if the registry names it for the account.
     """
-    asker = view.asker(object_id)
-    operating = {row.organisation for row in view.nodes() if row.is_member}
+    asker, rows = view.asker(object_id), view.nodes()
+    operating = rows.derived("operating", lambda: frozenset(row.organisation for row in rows if row.is_member))
     known = {one for one in asker.organisations or asker.accounts if one in operating or one not in asker.accounts}
     return sha256(b"veil/allowance.1" + (known.pop().encode() if len(known) == 1 else b""))[:16]
 

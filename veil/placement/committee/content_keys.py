@@ -241,7 +241,7 @@ class KeyKeeper:
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
             raise Untrusted("the chain has a different generation")
-        row = next((row for row in self.local.view.nodes() if row.peer == winner), None)
+        row = self.local.view.nodes().by_peer.get(winner)
         if not is_among(row, organisations_for(self.local.view, found.envelope)):
             raise Untrusted("the winner belongs to none of the organisations that may run the workload")
         if request.piece == "resources":

@@ -5,7 +5,7 @@ silent. No leaf outranks another here, because any of a shard's coordinators can
 has just begun asks all nodes, and gives no key before they have answered or had the time to.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from veil.placement.effects import Effects, ProbePeer
@@ -98,20 +98,25 @@ class KnownHolders:
         return bool(self._held(opened, (won.replica,), lambda leaf: (leaf.peer, leaf.replica) != (won.peer, won.replica)))
 
     def _held(self, opened: Open, replicas: Sequence[int], counts: Callable[[Leaf], bool]) -> tuple[int, ...]:
-        """A number without a holder needs no place either while a higher number runs in its stead."""
+        """A number without a holder needs no place either while a higher number runs in its stead.
+
+        Each winner's keys ask this, so the proofs of other numbers are judged only if they can make the count full.
+        """
         proofs = self._of_workload.get(opened.object_id, {}).values()
-        rivals = [bound for bound in proofs if bound.leaf.generation == opened.generation and counts(bound.leaf)]
-        if not rivals:
-            return ()
-        answering = self._answering()
-        held = {bound.leaf.replica for bound in rivals if bound.leaf.peer in answering and is_bound(self.local, bound)}
+
+        def held_by(bounds: Iterable[AnyBound]) -> set[int]:
+            rivals = (bound for bound in bounds if bound.leaf.generation == opened.generation and counts(bound.leaf))
+            return {bound.leaf.replica for bound in rivals if self._answers(bound.leaf) and is_bound(self.local, bound)}
+
+        held = held_by([bound for bound in proofs if bound.leaf.replica in replicas])
         free = [replica for replica in replicas if replica not in held]
         found = anchored(self.local.view, ObjectId(opened.object_id))
-        if found is not None and may_stay_above(found):
-            free = free[: max(0, found.envelope.replicas - len(held))]
+        if found is not None and len(proofs) + len(free) > found.envelope.replicas and may_stay_above(found):
+            held = held_by(proofs)
+            free = free[: max(0, found.envelope.replicas - len(held))] if held else free
         return tuple(replica for replica in replicas if replica not in free)
 
-    def _answering(self) -> set[PeerId]:
+    def _answers(self, leaf: Leaf) -> bool:
+        """True if the holder of ``leaf`` is a member, and was heard of late."""
         since_s = self.local.now() - self.local.settings.holder_silent_s
-        heard = {peer for peer, holder in self._holders.items() if holder.heard_s > since_s}
-        return {row.peer for row in self.local.view.nodes() if row.is_member} & heard
+        return leaf.peer in self.local.view.nodes().members and self._holders[PeerId(leaf.peer)].heard_s > since_s

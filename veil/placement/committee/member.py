@@ -80,6 +80,8 @@ class CommitteeMember:
         self._chosen = chosen
         self._held_before = held_before
         self._telemetry: OrderedDict[tuple[PeerId, RoundId], bytes] = OrderedDict()
+        self._rounds_of: dict[PeerId, list[RoundId]] = {}
+        """The rounds of each candidate's telemetry, oldest first."""
         self._padded: dict[tuple[PeerId, RoundId], Digest] = {}
         """The pads under which telemetry came, by name."""
         self._unread: OrderedDict[tuple[PeerId, RoundId], tuple[Telemetry, Signed]] = OrderedDict()
@@ -108,6 +110,7 @@ class CommitteeMember:
             self._forget(signer)
             return self._pads.look_for(signer, telemetry.epoch, read.batch)
         self._telemetry[signer, round] = read.vector
+        self._rounds_of.setdefault(signer, []).append(round)
         self._used.setdefault(sha256(read.vector), (signer, round))
         if (pad := read.pad_name(self._rounds.used_by)) is not None:
             self._padded[signer, round] = pad
@@ -127,10 +130,11 @@ class CommitteeMember:
         ]
 
     def _forget(self, signer: PeerId) -> None:
-        own = [key for key in self._telemetry if key[0] == signer and not self._is_awaited(key[1])]
-        for key in own[:-ROUNDS_PER_CANDIDATE_MAX]:
-            del self._telemetry[key]
-            self._padded.pop(key, None)
+        own = self._rounds_of.get(signer, [])
+        for round in [round for round in own if not self._is_awaited(round)][:-ROUNDS_PER_CANDIDATE_MAX]:
+            own.remove(round)
+            self._telemetry.pop((signer, round), None)
+            self._padded.pop((signer, round), None)
         while len(self._unread) > TELEMETRY_PASSED_MAX:
             self._unread.popitem(last=False)
         while len(self._signed) > TELEMETRY_PASSED_MAX:

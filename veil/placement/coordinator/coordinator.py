@@ -341,7 +341,9 @@ class Coordinator:
             return lost
         if self._gathers(group, found):
             return []
-        group = [entry for entry in group if self._may_place(entry.wanted.key) and entry.wanted.replica < found.envelope.replicas]
+        under_way = self._under_way()
+        group = [entry for entry in group if self._is_unheld(entry.wanted.key) and entry.wanted.key not in under_way]
+        group = [entry for entry in group if entry.wanted.replica < found.envelope.replicas]
         group = sorted(group, key=lambda entry: (not has_data(found, entry), entry.wanted.replica))
         group = [entry for entry in group if has_data(found, entry) == has_data(found, group[0])]
         group = [entry for entry in group if self._is_held(entry) == self._is_held(group[0])][:REPLICAS_PER_ROUND_MAX]

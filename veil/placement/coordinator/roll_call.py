@@ -24,10 +24,14 @@ class RollCall:
         self._asked_s: dict[Shard, float] = {}
         self._gone_since_s: dict[PeerId, float] = {}
 
-    def others(self) -> list[PeerId]:
-        """Returns all nodes that may hold something, but this one."""
+    def has_others(self) -> bool:
+        """True if another node may hold something."""
+        return any(peer != self.local.peer for peer in self._roll())
+
+    def _roll(self) -> tuple[PeerId, ...]:
+        """Returns all nodes that may hold something."""
         rows = self.local.view.nodes()
-        return [row.peer for row in rows if row.proven and row.peer != self.local.peer and row.status != NodeStatus.GONE]
+        return rows.derived("roll", lambda: tuple(row.peer for row in rows if row.proven and row.status != NodeStatus.GONE))
 
     def begin(self, shard: Shard) -> None:
         """Forgets the answers about a shard, which are out of date."""
@@ -37,7 +41,8 @@ class RollCall:
     def look(self, *, cut_off: bool) -> None:
         """Notes which nodes are gone. No node counts as gone to a node that is cut off itself."""
         now, before = self.local.now(), {} if cut_off else self._gone_since_s
-        self._gone_since_s = {peer: before.get(peer, now) for peer in self.others() if self.local.liveness.gone(peer)}
+        gone = filter(self.local.liveness.gone, self._roll())
+        self._gone_since_s = {peer: before.get(peer, now) for peer in gone if peer != self.local.peer}
 
     def ask(self, ends: Mapping[Shard, int]) -> Effects:
         """Asks the nodes that have not answered yet, each for all shards at once.
@@ -60,8 +65,9 @@ class RollCall:
             self._present.setdefault(shard, set()).add(peer)
 
     def is_complete(self, shard: Shard) -> bool:
-        """True if no node can hold anything of the shard that it has not told."""
-        return not self._missing(shard)
+        """True if no node can hold anything of the shard that it has not told. Each answer asks, so it counts first."""
+        counted = len(self._present.get(shard, ())) + len(self._gone_since_s)
+        return counted >= len(self._roll()) and not self._missing(shard)
 
     def _missing(self, shard: Shard) -> list[PeerId]:
         """Returns the nodes whose answer is missing.
@@ -69,5 +75,5 @@ class RollCall:
         This node is among them: it may have renewed what it holds only with the coordinators before it.
         """
         present, now, lease_s = self._present.get(shard, set()), self.local.now(), self.local.settings.lease_s
-        everybody = [self.local.peer, *self.others()]
+        everybody = dict.fromkeys((self.local.peer, *self._roll()))
         return [peer for peer in everybody if peer not in present and now - self._gone_since_s.get(peer, now) < lease_s]

@@ -163,7 +163,7 @@ class Shards:
     def listen(self, shard: Shard) -> None:
         """Listens until every holder was heard: for a lease at most, and not at all where no other node could hold anything."""
         self._roll.begin(shard)
-        lease_s = self.local.settings.lease_s if self._roll.others() else 0.0
+        lease_s = self.local.settings.lease_s if self._roll.has_others() else 0.0
         watch, now = self._watches[shard], self.local.now()
         if now >= watch.listen_until_s:
             watch.hindered_since_s = float("inf")
