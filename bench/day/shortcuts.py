@@ -10,7 +10,7 @@ import pytest
 from tests.unit.placement.simulator import doubles
 from veil import identity
 from veil.placement import messages
-from veil.placement.rules.draws import Draws
+from veil.placement.rules.draws import CandidateDraws
 from veil.types import PeerId
 from veil.wire import signed
 from veil.wire.codec import decode
@@ -23,9 +23,9 @@ BOX_BYTES = 48
 @contextmanager
 def shortcuts() -> Iterator[None]:
     """Signs by a hash, seals nothing, reads each message once, and cuts each order of nodes into slices once."""
-    cut, cuts = Draws.slices, dict[bytes, tuple[object, list[tuple[PeerId, ...]]]]()
+    cut, cuts = CandidateDraws.slices, dict[bytes, tuple[object, list[tuple[PeerId, ...]]]]()
 
-    def slices(draws: Draws) -> list[tuple[PeerId, ...]]:
+    def slices(draws: CandidateDraws) -> list[tuple[PeerId, ...]]:
         """No replica has data, and no node changes its organisation."""
         of, given = draws.found.object_id, (draws.term, draws.places, draws.able)
         if of not in cuts or cuts[of][0] != given:
@@ -36,7 +36,7 @@ def shortcuts() -> Iterator[None]:
         doubles.use_cheap_signatures(patch)
         patch.setattr(identity, "_box_of", lambda peer: SimpleNamespace(encrypt=lambda plain: bytes(BOX_BYTES) + plain))
         patch.setattr(identity.Identity, "open", lambda self, sealed: sealed[BOX_BYTES:])
-        patch.setattr(Draws, "slices", slices)
+        patch.setattr(CandidateDraws, "slices", slices)
         for module in (messages, signed):
             patch.setattr(module, "decode", lru_cache(MESSAGES_REMEMBERED)(decode))
         for name in ("_read", "open_signed"):
