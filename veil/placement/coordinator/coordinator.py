@@ -30,7 +30,7 @@ from veil.placement.coordinator.takeovers.pools import WantedPools
 from veil.placement.coordinator.unappended import Unappended
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.coordinator.waiting.handover import Handover
-from veil.placement.coordinator.waiting.search import next_slice
+from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, next_slice
 from veil.placement.coordinator.winners import Winners
 from veil.placement.effects import Append, Effects, KeepLeaf, ReplicaGone, TakeTurn
 from veil.placement.local import Local
@@ -700,13 +700,14 @@ class Coordinator:
         parts, found = self.local.epoch, anchored(self.local.view, key.object_id)
         demand = anchored_demand(self.local.view, key.object_id, parts.key_epoch.epoch) if parts else None
         able = frozenset(eligible(self.local.view, found.envelope)) if found else frozenset()
+        watched = able if len(able) <= NODES_WATCHED_MAX else None
         company = found is not None and has_company(self.local.view, key.object_id, found.envelope)
         strangers = strangers_of(self.local.view, key.object_id) if found is not None and found.envelope.apart else None
         limit = self.local.view.decision_limit(key.object_id)
         size = group_size(found.envelope) if found is not None and found.envelope.together else 0
         sites = self._sites.setting(found) if found is not None else None
         place = places_with(found, key.replica) if found is not None else ()
-        return parts.key_epoch.epoch if parts else 0, demand, able, company, strangers, limit, size, sites, place
+        return parts.key_epoch.epoch if parts else 0, demand, watched, company, strangers, limit, size, sites, place
 
     def _show_all(self, group: list[BacklogEntry], reason: str, message: str) -> Effects:
         return [effect for entry in group for effect in self._conditions.show(entry.wanted.key, reason, message)]

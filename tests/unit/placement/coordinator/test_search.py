@@ -12,7 +12,7 @@ from tests.unit.placement.coordinator.placing_world import NO_RETRY, PlacingWorl
 from tests.unit.placement.simulator.doubles import StaticView, Workload, identity_of, node_row, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import SMALL
 from veil.placement import reasons
-from veil.placement.coordinator.waiting.search import SLICES_PER_RETRY
+from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_PER_RETRY
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored
@@ -96,6 +96,16 @@ def test_a_later_attempt_asks_a_few_slices(world_of):
     world = world_of([0] * NODES, 1, settings=replace(NO_RETRY, backoff_min_s=8.0))
     world.placed(16)
     assert len(world.decisions) == SLICES + 1 + SLICES_PER_RETRY
+
+
+@pytest.mark.parametrize(("nodes", "is_news"), [(NODES_WATCHED_MAX, True), (NODES_WATCHED_MAX + 2, False)])
+def test_a_node_that_goes_is_a_reason_to_try_again_only_in_a_small_cluster(world_of, nodes, is_news):
+    world = world_of([0] * 4, 1)
+    view, coordinator = world.nodes[0].view, world.nodes[0].core.coordinator
+    view.node_rows = [node_row(number, sha256(b"%d" % number)) for number in range(nodes)]
+    before = coordinator._setting(world.keys[0])
+    view.node_rows = view.node_rows[1:]
+    assert (coordinator._setting(world.keys[0]) != before) == is_news
 
 
 def with_steering(**steering):

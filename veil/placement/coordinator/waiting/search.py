@@ -13,6 +13,9 @@ from veil.types import PeerId
 SLICES_PER_RETRY = 4
 """How many slices a later attempt asks: all nodes of a cluster of 64."""
 
+NODES_WATCHED_MAX = 64
+"""Up to so many eligible nodes, each change of them is worth an attempt. Among more, some node comes or goes all the time."""
+
 
 @dataclass(frozen=True, slots=True)
 class RoomSearch:
