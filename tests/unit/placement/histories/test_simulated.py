@@ -117,7 +117,7 @@ def forgets_who_held(node):
     """Tells a winner that it is alone as soon as it has asked."""
     leases = node.core.leases
     reply = leases.reply
-    leases.reply = lambda renew, acting, informed: (leases._earlier.clear(), reply(renew, acting=acting, informed=informed))[1]
+    leases.reply = lambda renew, **how: (leases._earlier.clear(), reply(renew, **how))[1]
 
 
 @pytest.mark.parametrize("broken", [believes_its_append, forgets_who_held])
