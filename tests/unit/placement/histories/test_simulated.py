@@ -215,7 +215,7 @@ RENEWED_AND_AWAY = {"falls": lambda node, effect: isinstance(effect, AskRenewal)
     ("broken", "first", "faults", "more"),
     [
         (never_listens, 78, {"crash": 0.05, "lag_s": 1.0}, {"replicas": MANY}),
-        (appends_what_is_stale, 5, {"crash": 0.05, "lag_s": 1.0}, {"evaluation_s": QUICK}),
+        (appends_what_is_stale, 65, {"crash": 0.05, "lag_s": 1.0}, {"evaluation_s": QUICK}),
         (starts_on_old_knowledge, 0, {"lag_s": 1.0}, RENEWED_AND_AWAY),
         (forgets_leases, 0, {}, {}),
         (never_replaces, 1, {}, {"killed": LOST}),
