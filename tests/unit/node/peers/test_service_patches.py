@@ -8,7 +8,8 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.peers.test_services import READY, SPACE, WEB, Scene
+from tests.seeds import SEED
+from tests.unit.node.peers.names_scene import READY, SPACE, WEB, Scene
 from veil.errors import MeshUnavailable
 from veil.node.peers.names import LISTED_S, KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S
@@ -71,35 +72,35 @@ async def asking(tmp_path: Path) -> Asking:
     return Asking(await Scene(tmp_path).start())
 
 
-async def change(scene: Scene, random: Random) -> None:
-    world, name = scene.world, random.choice(["a", "hello", "m", "z"])
-    match random.randrange(9):
+async def change(scene: Scene, dice: Random) -> None:
+    world, name = scene.world, dice.choice(["a", "hello", "m", "z"])
+    match dice.randrange(9):
         case 0 | 1 | 2:
-            peer = random.choice([world.identity.peer_id, world.other.peer_id])
-            scene.ready(random.randint(1, 2), peer, random.choice([READY, UNREADY]))
+            peer = dice.choice([world.identity.peer_id, world.other.peer_id])
+            scene.ready(dice.randint(1, 2), peer, dice.choice([READY, UNREADY]))
         case 3:
-            scene.put("Service", name, SELECTING | {"publishNotReadyAddresses": random.random() < 0.5})
+            scene.put("Service", name, SELECTING | {"publishNotReadyAddresses": dice.random() < 0.5})
         case 4:
             scene.put("Workload", f"{name}-too", {"template": TEMPLATE})
         case 5:
             scene.put("NetworkPolicy", name, {"podSelector": {"matchLabels": {"app": name}}, "ingress": []})
         case 6:
-            for kind, called in random.sample([("Service", name), ("NetworkPolicy", name), ("Workload", f"{name}-too")], 2):
+            for kind, called in dice.sample([("Service", name), ("NetworkPolicy", name), ("Workload", f"{name}-too")], 2):
                 world.store.delete(kind, "default", called)
         case 7:  # the home node restarts
             scene.home._names = KnownNames(world.store, world.projection, scene.reports, LoopClock())
         case 8:  # another node asks
             scene.home._names.patch(SPACE, b"")
-    await asyncio.sleep(random.choice([0, LISTED_S]))
+    await asyncio.sleep(dice.choice([0, LISTED_S]))
 
 
 @pytest.mark.parametrize("seed", range(8))
 async def test_the_patched_answer_is_the_whole_one_whatever_happened_before(asking: Asking, seed: int) -> None:
-    random = Random(seed)
+    dice = Random(SEED + seed)
     for _ in range(40):
-        for _ in range(random.randrange(4)):
-            await change(asking.scene, random)
-        answers = await asking.ask(fault := random.choice(["", "", "", "", "lost", "wrong", "old home"]))
+        for _ in range(dice.randrange(4)):
+            await change(asking.scene, dice)
+        answers = await asking.ask(fault := dice.choice(["", "", "", "", "lost", "wrong", "old home"]))
         assert all(size % PADDED_BYTES == 0 for _, size in answers)
         assert fault or [request for request, _ in answers] == [SERVICES], "a patch fits without the whole answer's help"
         if fault != "lost":
