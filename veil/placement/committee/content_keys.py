@@ -19,9 +19,9 @@ from veil.fhe.sharing import SHARE_BYTES
 from veil.placement.committee.holders import KnownHolders
 from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
+from veil.placement.log import takeovers
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
-from veil.placement.log.takeovers import check_places, read_takeover
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import shown_max
@@ -83,7 +83,7 @@ class KeyKeeper:
         self._parts: OrderedDict[Digest, bytes] = OrderedDict()
         self._chosen: OrderedDict[RoundId, set[PeerId]] = OrderedDict()
         self._counted: OrderedDict[tuple[Digest, PeerId], None] = OrderedDict()
-        """Decisions that counted here, by transcript and winner."""
+        """Decisions and takeovers that counted here, by transcript and winner."""
         self._taken: OrderedDict[Digest, ReplicaKey] = OrderedDict()
         """The replica that has taken over each place, by the hash of its leaf."""
 
@@ -197,7 +197,9 @@ class KeyKeeper:
 
     def _check_takeover(self, sender: PeerId, request: TakeoverKeyRequest) -> Open:
         """Returns a takeover as an opening. Its places were checked when the resources were asked for, or are now."""
-        (takeover, opened), coordinator = read_takeover(request.takeover, self.local.cluster), PeerId(request.takeover.signer)
+        takeover, opened = takeovers.read_takeover(request.takeover, self.local.cluster)
+        coordinator = PeerId(request.takeover.signer)
+        checked = takeovers.transcript_of(request.takeover), PeerId(opened.candidates[0])
         parts, found = self.local.parts_of(opened.epoch), anchored(self.local.view, ObjectId(opened.object_id))
         if parts is None or self.local.peer not in parts.key_epoch.committee or found is None:
             raise Untrusted("this node is not in the committee, or does not know the workload")
@@ -209,12 +211,12 @@ class KeyKeeper:
         taking = {hash_of(place.leaf): opened.key_of(one) for place, one in zip(takeover.places, opened.replicas, strict=True)}
         if any(self._taken.get(place, key) != key for place, key in taking.items()):
             raise Untrusted("another replica has taken over the place")
-        if RoundId(opened.round) not in self._chosen:
+        if checked not in self._counted:  # not by its round: an opening of the oldest form can take any name
             if not self.local.may_act(coordinator, shard, term):
                 raise Untrusted("a coordinator of a higher rank answers")
-            check_places(self.local, takeover, found)
+            takeovers.check_places(self.local, takeover, found)
         self._taken |= taking
-        self._chosen[RoundId(opened.round)] = {PeerId(opened.candidates[0])}
+        self._counted[checked] = None
         self._forget_oldest()
         return opened
 

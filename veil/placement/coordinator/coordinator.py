@@ -371,10 +371,8 @@ class Coordinator:
 
     def _waiting(self, found: Anchored) -> list[ReplicaKey]:
         """Returns the workload's replicas that may take over a place now, also those that pause."""
-        shard, keys = (
-            shard_of(found.object_id),
-            (one.wanted.key for one in self.backlog.of_template(found.object_id, found.generation)),
-        )
+        shard = shard_of(found.object_id)
+        keys = [entry.wanted.key for entry in self.backlog.of_template(found.object_id, found.generation)]
         unheld = [key for key in keys if self.leases.get(key) is None and key.replica < found.envelope.replicas]
         if not unheld or not self.shards.may_place(shard, found.block) or self._shard(shard).is_closed:
             return []

@@ -88,6 +88,14 @@ def test_a_place_opens_no_workload_to_which_it_is_not_left(new):
     assert Scene(**new).shares() == 0
 
 
+def test_a_round_of_the_takeover_s_name_spares_it_no_check(monkeypatch):
+    scene = Scene(name="other")
+    for node in scene.world.nodes:
+        node.core.keys._chosen[bytes(16)] = set()
+    monkeypatch.setattr("veil.placement.log.takeovers.transcript_of", lambda signed: bytes(32))
+    assert scene.shares() == 0
+
+
 def test_a_place_opens_no_replica_that_runs():
     scene = Scene(policy="Spread")
     del scene.world.control
