@@ -7,21 +7,21 @@ that what it appends was decided on what it knew as of the sequence before.
 
 import logging
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
 from veil.placement import reasons
 from veil.placement.coordinator.appends import Appended, ShardAppends, WaitingLeaf
-from veil.placement.coordinator.attempts import behind_no_room, condition_after, handout_for, search_on, try_again
+from veil.placement.coordinator.attempts import behind_no_room, condition_after, search_on, try_again
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.conditions import Conditions
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.groups.searches import NO_ROOM, GroupSearches, SearchHost
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.coordinator.narrowing import NO_ROOM_APART, has_data, narrowed
+from veil.placement.coordinator.narrowing import NO_ROOM_APART, has_data
 from veil.placement.coordinator.notes import Notes
-from veil.placement.coordinator.openings import RoundOpenings
+from veil.placement.coordinator.openings import TOO_FEW_TOGETHER, RoundObstacle, RoundOpenings
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.pace import RoundPace
+from veil.placement.coordinator.quorum import MemberOrder
 from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.signatures import Countersignatures
@@ -30,7 +30,7 @@ from veil.placement.coordinator.takeovers.pools import WantedPools
 from veil.placement.coordinator.unappended import Unappended
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.coordinator.waiting.handover import Handover
-from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, next_slice
+from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX
 from veil.placement.coordinator.winners import Winners
 from veil.placement.effects import Append, Effects, KeepLeaf, ReplicaGone, TakeTurn
 from veil.placement.local import Local
@@ -38,31 +38,26 @@ from veil.placement.log.leaves import key_of
 from veil.placement.ports import EpochParts, WantedReplica
 from veil.placement.rules.apart import NO_RULES, Tally
 from veil.placement.rules.company import has_company, strangers_of
-from veil.placement.rules.draws import CandidateDraws, places_max
-from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
+from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, eligible
 from veil.placement.rules.groups import group_size, places_with
 from veil.placement.rules.numbers import is_above, may_stay_above
-from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
 from veil.placement.site_refusals import SiteRefusals
 from veil.placement.trials import TrialAnswers
 from veil.placement.turns import Turns
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
-from veil.wire.codec import sha256
 from veil.wire.objects import DemandEnvelope
 from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.groups import PlacesHeld
 from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
-    CANDIDATES_MAX,
     REPLICAS_PER_ROUND_MAX,
     Accept,
     AnyBound,
     Commit,
     Countersignature,
     Decline,
-    Exclusion,
     Partial,
     Renew,
     RenewReply,
@@ -87,7 +82,6 @@ class Coordinator:
         self.pace = RoundPace(local)
         self.queue = CommitteeQueue(local)
         self.notes = Notes()
-        self._openings = RoundOpenings(local)
         self._turns: Turns[bytes] = Turns()
         """Whose turn it is among the namespaces."""
         self._rounds: dict[RoundId, Round] = {}
@@ -97,11 +91,10 @@ class Coordinator:
         self._signatures = Countersignatures(local, countersigner)
         self._unappended = Unappended(local, leases, self.shards)
         self._winners = Winners(local, leases)
-        self._silent: frozenset[int] = frozenset()
-        self._liars: set[tuple[int, int]] = set()
-        """Epoch and index of committee members whose partials were shown to be wrong."""
+        self._members = MemberOrder(local)
         self._conditions = Conditions(local, leases)
         self._sites = SiteRefusals(local)
+        self._openings = RoundOpenings(local, self._sites)
         host = SearchHost(
             backlog=self.backlog,
             leases=leases,
@@ -394,107 +387,38 @@ class Coordinator:
         return known < found.envelope.replicas and self.local.now() < newest_s + self.local.settings.gather_s
 
     def _open(self, group: list[BacklogEntry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects | None:
-        key, view, profile = group[0].wanted.key, self.local.view, self.local.view.policy().profile
-        members = self._members(parts, key.object_id)
-        if not view.reads_policy():
+        members = self._members.in_order(parts, found.object_id)
+        if not self.local.view.reads_policy():
             return self._postpone(group, reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy")
         if len(members) < parts.key_epoch.threshold:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
-        able = eligible(view, found.envelope)
-        if not able:
-            lacking = "has its datasets and matches" if found.envelope.datasets else "matches"
-            nobody = reasons.NO_CANDIDATES, f"no Active node {lacking} what its placement asks for"
-            return self._postpone(group, *self._sites.told(found, key.replica) or nobody)
-        if not has_company(view, key.object_id, found.envelope):
-            return self._postpone(
-                group, reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their permission"
-            )
-        absent, most = self._exclusions(group[0], able), places_max(parts.key_epoch, profile)
-        holders = self._holders(found)
-        left = narrowed(view, found, group, absent, holders=holders, certain=self._openings.certain(absent), most=most)
-        if left.obstacle is not None:
-            return self._postpone(group, *left.obstacle)
-        asked, exclusions, held = left.asked, left.exclusions, self._is_held(group[0])
-        handout = handout_for(parts.key_epoch, profile, manner_of(found.envelope), group, len(asked))
-        handout = replace(handout, tally=left.tally, data=found.envelope.steering if has_data(found, group[0]) else None)
-        circuit = choose_circuit(parts.key_epoch, profile, candidates=len(asked), replicas=len(group), marks=handout.marks)
-        if circuit is None:
-            return self._postpone(group, reasons.EPOCH_MISSING, "the key epoch has no circuit of the cluster's profile")
-        if circuit.shape == "choose" and handout.manner.spread and not parts.key_epoch.seals_marks:
-            group = group[:1]
-        if asked <= handout.progress.refused:
-            return self._postpone(group, reasons.NO_NODE_FITS, "no eligible node is left to ask", left.tally)
+        plan = self._openings.plan(group, parts.key_epoch, found, self._holders(found))
+        if isinstance(plan, RoundObstacle):
+            return self._postpone(group, *plan)
         if self.queue.is_unanswered:
-            return self._postpone(group, reasons.QUORUM_MISSING, "committee members did not answer in time")
+            return self._postpone(plan.group, reasons.QUORUM_MISSING, "committee members did not answer in time")
         if not self.queue.is_admitted:
             return None
-        term, replicas = self.local.ranking.term(), tuple(entry.wanted.replica for entry in group)
-        among = CandidateDraws(view=view, found=found, term=term, able=asked, places=circuit.candidates, replicas=replicas)
-        sliced = next_slice(among, max((entry.search for entry in group), key=lambda one: one.draw), holders.values())
-        fields = {
-            "shard": shard_of(key.object_id),
-            "term": term,
-            "object_id": key.object_id,
-            "generation": key.generation,
-            "replicas": replicas,
-            "epoch": parts.key_epoch.epoch,
-            "circuit": circuit.name,
-            "demand": demand.demand,
-            "expires_s": self.local.wall_s() + int(self.local.settings.round_s),
-            "excluded": tuple(exclusion.peer for exclusion in exclusions),
-            "optimistic": group[0].optimistic,
-        }
-        opened = self._openings.make(fields, among, circuit, sliced.draw)
-        if not self._openings.keeps_company(found, opened, exclusions, most):
-            message = "too few nodes of other organisations are left to be asked together"
-            return self._postpone(group, reasons.FEW_CANDIDATES, message)
-        base = self.shards.news(shard_of(key.object_id))
-        self._turns.take(key.object_id[:16])
+        opened, sliced = self._openings.make(plan, demand)
+        if not self._openings.keeps_company(plan, opened):
+            return self._postpone(plan.group, *TOO_FEW_TOGETHER)
+        base, held = self.shards.news(Shard(opened.shard)), self._is_held(group[0])
+        self._turns.take(found.object_id[:16])
         self.queue.used()
+        exclusions, handout = plan.nodes.exclusions, plan.handout
         round = Round(self.local, parts, opened, base=base, members=members, handout=handout, exclusions=exclusions, held=held)
         self._rounds[round.id], round.slice = round, sliced
         self.notes.keep(round.noted)
         if not held:
             self.groups.opened(found, opened, handout.marks)
-        return [*self._show_all(group, reasons.PLACING, "a round is open"), *round.start()]
-
-    def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
-        """Returns whom the next round leaves out, and why."""
-        gone = {peer for peer in able - entry.insisted if self.local.is_gone(peer)}
-        out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
-        out |= {peer: why for peer, why in entry.left_out.items() if peer in able}
-        return [out[peer] for peer in sorted(out)][:CANDIDATES_MAX]
-
-    def _members(self, parts: EpochParts, object_id: ObjectId) -> list[int]:
-        """Returns key holders that are not gone, in the order in which they are asked: this node, the prompt ones, the others.
-
-        Each workload has an order of its own, so that all of a large committee has to do, and the same one in each of its rounds:
-        members confirm only what they have seen of the round before.
-        """
-        epoch = parts.key_epoch.epoch
-        committee = [PeerId(peer) for peer in parts.key_epoch.committee]
-        alive = [
-            index
-            for index, peer in enumerate(committee, start=1)
-            if (parts.decryptor is not None if peer == self.local.peer else not self.local.is_gone(peer))
-        ]
-        return sorted(
-            alive,
-            key=lambda index: (
-                (epoch, index) in self._liars,
-                index in self._silent,
-                committee[index - 1] != self.local.peer,
-                sha256(object_id + committee[index - 1]),
-            ),
-        )
+        return [*self._show_all(plan.group, reasons.PLACING, "a round is open"), *round.start()]
 
     def _after(self, round: Round) -> Effects:
         """Takes over what nodes have accepted, and ends the round when it is over."""
         appends = self._shard(round.shard)
         effects = self._take(round.shard, [WaitingLeaf(accepted, round.base, round.held) for accepted in round.accepted()])
         if round.over and self._rounds.pop(round.id, None) is not None:
-            self._silent = frozenset(round.silent)
-            self._liars |= {(round.open.epoch, member) for member in round.liars}
+            self._members.ended(round.open.epoch, silent=round.silent, liars=round.liars)
             self.pace.ended(decided=round.decided, failed=round.failed)
             effects += self._left(round) + self.groups.tick()
             effects += self._next(round.shard) if appends.has_group else []

@@ -1,49 +1,141 @@
-"""Makes a coordinator's openings: which nodes a round asks, and under which name."""
+"""Makes a coordinator's openings: which nodes a round asks, with which circuit, and under which name."""
 
 from collections import OrderedDict
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
 
-from msgspec.structs import replace
+from msgspec import structs
 
 from veil.placement import reasons
+from veil.placement.coordinator.attempts import handout_for
+from veil.placement.coordinator.backlog import BacklogEntry
+from veil.placement.coordinator.narrowing import AskedNodes, has_data, narrowed
+from veil.placement.coordinator.offers import Handout
+from veil.placement.coordinator.waiting.search import Slice, next_slice
 from veil.placement.local import Local
 from veil.placement.refusals import lacks_room
 from veil.placement.rules import draws
-from veil.placement.rules.company import keeps_company
-from veil.placement.rules.eligibility import Anchored, candidates_of
+from veil.placement.rules.apart import NO_RULES, Tally
+from veil.placement.rules.company import has_company, keeps_company
+from veil.placement.rules.eligibility import Anchored, candidates_of, choose_circuit, eligible
+from veil.placement.rules.policies import manner_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
+from veil.placement.site_refusals import SiteRefusals
 from veil.types import PeerId, RoundId
-from veil.wire.nodes import CircuitInfo
-from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
+from veil.wire.nodes import CircuitInfo, KeyEpoch
+from veil.wire.objects import DemandEnvelope
+from veil.wire.placement.rounds import CANDIDATES_MAX, DrawnOpen, Exclusion, Open, round_name
+
+
+class RoundObstacle(NamedTuple):
+    """Says why there can be no round, and under which rules."""
+
+    reason: str
+    message: str
+    tally: Tally = NO_RULES
+
+
+TOO_FEW_SELECTED = RoundObstacle(reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their permission")
+TOO_FEW_TOGETHER = RoundObstacle(reasons.FEW_CANDIDATES, "too few nodes of other organisations are left to be asked together")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RoundPlan:
+    """Holds what a round will be about once it has its turn. ``holders`` has the nodes of the workload's other replicas."""
+
+    group: list[BacklogEntry]
+    found: Anchored
+    epoch: KeyEpoch
+    holders: Mapping[int, PeerId]
+    nodes: AskedNodes
+    handout: Handout
+    circuit: CircuitInfo
 
 
 class RoundOpenings:
     """Makes the openings of one coordinator, and gives no name twice."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, sites: SiteRefusals) -> None:
         self.local = local
+        self._sites = sites
         self._named: OrderedDict[RoundId, None] = OrderedDict()
 
-    def make(self, fields: dict[str, Any], among: draws.CandidateDraws, circuit: CircuitInfo, draw: int) -> Open:
-        """Returns an opening with ``fields`` and its candidates: as many of the able nodes as the circuit takes."""
-        if not draws.are_due(self.local.view):
+    def plan(
+        self, group: list[BacklogEntry], epoch: KeyEpoch, found: Anchored, holders: Mapping[int, PeerId]
+    ) -> RoundPlan | RoundObstacle:
+        """Returns the next round about ``group``, which are replicas of ``found``."""
+        view, profile = self.local.view, self.local.view.policy().profile
+        if not (able := eligible(view, found.envelope)):
+            lacking = "has its datasets and matches" if found.envelope.datasets else "matches"
+            nobody = reasons.NO_CANDIDATES, f"no Active node {lacking} what its placement asks for"
+            return RoundObstacle(*self._sites.told(found, group[0].wanted.replica) or nobody)
+        if not has_company(view, found.object_id, found.envelope):
+            return TOO_FEW_SELECTED
+        absent, most = self._exclusions(group[0], able), draws.places_max(epoch, profile)
+        nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most)
+        if nodes.obstacle is not None:
+            return RoundObstacle(*nodes.obstacle)
+        handout = handout_for(epoch, profile, manner_of(found.envelope), group, len(nodes.asked))
+        handout = replace(handout, tally=nodes.tally, data=found.envelope.steering if has_data(found, group[0]) else None)
+        circuit = choose_circuit(epoch, profile, candidates=len(nodes.asked), replicas=len(group), marks=handout.marks)
+        if circuit is None:
+            return RoundObstacle(reasons.EPOCH_MISSING, "the key epoch has no circuit of the cluster's profile")
+        if nodes.asked <= handout.progress.refused:
+            return RoundObstacle(reasons.NO_NODE_FITS, "no eligible node is left to ask", nodes.tally)
+        if circuit.shape == "choose" and handout.manner.spread and not epoch.seals_marks:
+            group = group[:1]
+        return RoundPlan(group=group, found=found, epoch=epoch, holders=holders, nodes=nodes, handout=handout, circuit=circuit)
+
+    def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
+        """Returns whom the next round leaves out, and why."""
+        gone = {peer for peer in able - entry.insisted if self.local.is_gone(peer)}
+        out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
+        out |= {peer: why for peer, why in entry.left_out.items() if peer in able}
+        return [out[peer] for peer in sorted(out)][:CANDIDATES_MAX]
+
+    def make(self, plan: RoundPlan, demand: DemandEnvelope) -> tuple[Open, Slice]:
+        """Returns the opening, and where its candidates stand in the search for room."""
+        view, found, term = self.local.view, plan.found, self.local.ranking.term()
+        replicas, places = tuple(entry.wanted.replica for entry in plan.group), plan.circuit.candidates
+        among = draws.CandidateDraws(view=view, found=found, term=term, able=plan.nodes.asked, places=places, replicas=replicas)
+        furthest = max((entry.search for entry in plan.group), key=lambda search: search.draw)
+        sliced = next_slice(among, furthest, plan.holders.values())
+        fields: dict[str, Any] = {
+            "shard": shard_of(found.object_id),
+            "term": term,
+            "object_id": found.object_id,
+            "generation": found.generation,
+            "replicas": replicas,
+            "epoch": plan.epoch.epoch,
+            "circuit": plan.circuit.name,
+            "demand": demand.demand,
+            "expires_s": self.local.wall_s() + int(self.local.settings.round_s),
+            "excluded": tuple(exclusion.peer for exclusion in plan.nodes.exclusions),
+            "optimistic": plan.group[0].optimistic,
+        }
+        if not draws.are_due(view):
             round = RoundId(self.local.random.bytes(16))
-            return Open(**fields, round=round, candidates=candidates_of(among.found.seed, round, among.able, circuit))
-        opened = DrawnOpen(**fields, round=bytes(16), candidates=among.candidates(draw), draw=draw)
+            return Open(**fields, round=round, candidates=candidates_of(found.seed, round, among.able, plan.circuit)), sliced
+        drawn = DrawnOpen(**fields, round=bytes(16), candidates=among.candidates(sliced.draw), draw=sliced.draw)
+        return self._name(drawn), sliced
+
+    def _name(self, opened: DrawnOpen) -> DrawnOpen:
         while (name := round_name(opened, self.local.peer)) in self._named:
-            opened = replace(opened, expires_s=opened.expires_s + 1)  # the same one in the same second is another round
+            opened = structs.replace(opened, expires_s=opened.expires_s + 1)  # the same one in the same second is another round
         self._named[name] = None
         while len(self._named) > ROUNDS_HELD_MAX:
             self._named.popitem(last=False)
-        return replace(opened, round=name)
+        return structs.replace(opened, round=name)
 
-    def keeps_company(self, found: Anchored, opened: Open, exclusions: Sequence[Exclusion], most: int) -> bool:
+    def keeps_company(self, plan: RoundPlan, opened: Open) -> bool:
         """True if members will hold that enough nodes of other organisations are asked together, as far as this node can tell."""
-        asked, certain = map(PeerId, opened.candidates), self.certain(exclusions)
-        return not isinstance(opened, DrawnOpen) or keeps_company(self.local.view, found, asked, certain, most=most)
+        view, asked, certain = self.local.view, map(PeerId, opened.candidates), self._certain(plan.nodes.exclusions)
+        most = draws.places_max(plan.epoch, view.policy().profile)
+        return not isinstance(opened, DrawnOpen) or keeps_company(view, plan.found, asked, certain, most=most)
 
-    def certain(self, exclusions: Sequence[Exclusion]) -> set[PeerId]:
+    def _certain(self, exclusions: Sequence[Exclusion]) -> set[PeerId]:
         """Returns the nodes that are left out by their own doing."""
         known = (reasons.GONE, reasons.TELEMETRY_MISSING, reasons.BUDGET_EXHAUSTED)
         return {PeerId(one.peer) for one in exclusions if one.reason in known or lacks_room(one, self.local.cluster)}

@@ -8,11 +8,52 @@ A member that has too much to do says so at once. If too few are left, the round
 is behind, the others go on, and it is asked once more when the first of them has evaluated: by then it has done some, too.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from veil.placement.local import Local
+from veil.placement.ports import EpochParts
+from veil.types import ObjectId, PeerId
+from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Partial
 from veil.wire.signed import Signed
+
+
+class MemberOrder:
+    """Says in which order a coordinator asks the committee's members, by what its earlier rounds have shown of them."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self.liars: set[tuple[int, int]] = set()
+        """Epoch and index of the members whose partials were shown to be wrong."""
+        self._silent: frozenset[int] = frozenset()
+
+    def ended(self, epoch: int, *, silent: Iterable[int], liars: Iterable[int]) -> None:
+        self._silent = frozenset(silent)
+        self.liars |= {(epoch, member) for member in liars}
+
+    def in_order(self, parts: EpochParts, object_id: ObjectId) -> list[int]:
+        """Returns the key holders that are not gone: this node, the prompt ones, the others.
+
+        Each workload has an order of its own, so that all of a large committee has to do, and the same one in each of its rounds:
+        members confirm only what they have seen of the round before.
+        """
+        epoch = parts.key_epoch.epoch
+        committee = [PeerId(peer) for peer in parts.key_epoch.committee]
+        alive = [
+            index
+            for index, peer in enumerate(committee, start=1)
+            if (parts.decryptor is not None if peer == self.local.peer else not self.local.is_gone(peer))
+        ]
+        return sorted(
+            alive,
+            key=lambda index: (
+                (epoch, index) in self.liars,
+                index in self._silent,
+                committee[index - 1] != self.local.peer,
+                sha256(object_id + committee[index - 1]),
+            ),
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -294,9 +294,9 @@ def test_a_namespace_at_its_limit_waits_until_that_is_raised(table):
 
 def test_a_named_liar_is_asked_last(table):
     core, _ = core_of(table, table.coordinator)
-    before = core.coordinator._members(core.local.epoch, table.workload.id)
-    core.coordinator._liars.add((1, before[0]))
-    assert core.coordinator._members(core.local.epoch, table.workload.id) == [*before[1:], before[0]]
+    before = core.coordinator._members.in_order(core.local.epoch, table.workload.id)
+    core.coordinator._members.liars.add((1, before[0]))
+    assert core.coordinator._members.in_order(core.local.epoch, table.workload.id) == [*before[1:], before[0]]
 
 
 def test_a_cluster_s_profile_decides_the_circuit(table):

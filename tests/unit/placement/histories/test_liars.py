@@ -88,7 +88,7 @@ def test_with_five_members_a_liar_changes_nothing_and_is_named():
     for seed in seeds(HISTORIES):
         world = wide(seed, lies, faults=NoFaults(), quiet_at=0)
         world.run()
-        liars = {liar for node in world.nodes if node.core for liar in node.core.coordinator._liars}
+        liars = {liar for node in world.nodes if node.core for liar in node.core.coordinator._members.liars}
         assert liars <= {(1, LIAR + 1)}, seed
         named += bool(liars)
         assert world.watch.offers.get(False, 0) == 0, seed

@@ -64,8 +64,8 @@ def test_the_committee_decides_as_much_as_it_can_however_much_is_asked(monkeypat
 
 
 def asks_the_first(node):
-    members = node.core.coordinator._members
-    node.core.coordinator._members = lambda parts, object_id: sorted(members(parts, object_id))
+    members = node.core.coordinator._members.in_order
+    node.core.coordinator._members.in_order = lambda parts, object_id: sorted(members(parts, object_id))
 
 
 @pytest.mark.parametrize(("customise", "shared"), [(None, True), (asks_the_first, False)])
