@@ -19,6 +19,7 @@ from bench.leakage.price import price
 from bench.leakage.sealed import Offered, OwnMark
 from bench.leakage.searches import Repeated, Search
 from bench.leakage.spreading import EACH_NODE, Spreading
+from bench.leakage.takeovers import Successor
 from veil.placement.rules.decision import shown_max
 from veil.wire.policy import MIN_CANDIDATES
 
@@ -97,6 +98,10 @@ PARTIES: dict[str, dict[str, Watcher | None]] = {
     "search: tenant that coordinates, 3 replicas that fill nodes": {
         "a placement, a group or a question: the same rounds": FILLING,
         "one group that waits, and searches again and again": Repeated(FILLING),
+    },
+    "takeover: tenant with a place on the node": {
+        AS_IT_IS: Successor(),
+        "if a place could grow into free room": Successor(grows=True),
     },
     "spreading: tenant, 3 replicas, one for each organisation": {
         name: Spreading(replicas=3, organisations=of) for name, of in ORGANISATIONS.items()

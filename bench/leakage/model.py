@@ -108,13 +108,13 @@ class Cluster:
         return found
 
     def _tables(self, free: Floats) -> Ints:
-        tables = [self.encoding.table(_figures(*one), None)[: self.encoding.used] for one in free.T]
+        tables = [self.encoding.table(figures_of(*one), None)[: self.encoding.used] for one in free.T]
         found: Ints = np.stack(tables).astype(np.int64)
         return found
 
     def levels(self, tables: Ints, asked: tuple[float, float]) -> Ints:
         """What is selected from each table: a level, or INFEASIBLE_LEVEL."""
-        selected: Ints = tables[:, list(self.encoding.slots(_figures(*asked)))].sum(axis=1)
+        selected: Ints = tables[:, list(self.encoding.slots(figures_of(*asked)))].sum(axis=1)
         return np.minimum(selected, INFEASIBLE_LEVEL)
 
     def entropy(self, about: int) -> float:
@@ -135,7 +135,7 @@ class Cluster:
         return list(zip(*(edges[one] for edges, one in zip(self.edges, at, strict=True)), strict=True))
 
 
-def _figures(cpu: float, memory: float) -> Figures:
+def figures_of(cpu: float, memory: float) -> Figures:
     return Figures(cpu_milli=int(cpu), memory_bytes=int(memory), disk_bytes=0, gpu_count=0)
 
 

@@ -13,6 +13,7 @@ from bench.leakage.model import Cluster, Rounds, Watcher, learn
 from bench.leakage.sealed import OwnMark
 from bench.leakage.searches import Search
 from bench.leakage.spreading import EACH_NODE, Spreading
+from bench.leakage.takeovers import Successor
 from bench.packing.load import Floats, Ints
 from veil.placement.coordinator.offers import OffersApart
 from veil.placement.rules.apart import DomainRule, Tally
@@ -79,6 +80,11 @@ def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster:
 def test_a_node_that_accepts_only_its_share_does_not_count_its_room_out(cluster: Cluster) -> None:
     limited, unlimited = (bulk(cluster, Counting(marks=16, limited=one), every=EVERY)[1] for one in (True, False))
     assert 1.5 * limited < unlimited
+
+
+def test_a_takeover_tells_nothing_because_a_place_cannot_grow(cluster: Cluster) -> None:
+    assert bulk(cluster, Successor(), every=EVERY) == pytest.approx((0, 0), abs=1e-9)
+    assert max(bulk(cluster, Successor(grows=True), every=EVERY)) > 0.5
 
 
 def test_sealed_marks_reveal_less_than_an_order_and_most_to_the_coordinator(cluster: Cluster) -> None:

@@ -5,6 +5,8 @@ nothing about the node's load, and costs no decision. It gives the node nothing 
 """
 
 from collections.abc import Hashable
+from dataclasses import astuple
+from operator import le
 
 from veil.errors import Untrusted, WireInvalid
 from veil.placement.local import Local
@@ -14,7 +16,7 @@ from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import Anchored, anchored, eligible
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.ranking import shard_of
-from veil.types import ClusterId, Digest, ObjectId, PeerId, RoundId
+from veil.types import ClusterId, Digest, Figures, ObjectId, PeerId, RoundId
 from veil.wire.codec import canonical, encode, sha256
 from veil.wire.objects import Envelope, object_id
 from veil.wire.placement.next_run import LABEL_NEXT_RUN
@@ -43,6 +45,10 @@ def wishes_of(envelope: Envelope) -> Hashable:
     selection = (canonical(envelope.selected_labels), canonical(envelope.tolerations), repr(envelope.node_affinity))
     trust = (envelope.vouched_labels, envelope.datasets, envelope.organisations)
     return envelope.policy, envelope.region, envelope.anti_affinity, selection, trust
+
+
+def fits_place(replica: Figures, place: Figures) -> bool:
+    return all(map(le, astuple(replica), astuple(place)))
 
 
 def next_run_of(found: Anchored) -> ObjectId | None:

@@ -5,8 +5,7 @@ start. Each ends by itself, and only memory has it: after a restart the successo
 """
 
 from collections.abc import Callable, Hashable
-from dataclasses import astuple, dataclass, fields
-from operator import le
+from dataclasses import dataclass, fields
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
@@ -103,7 +102,7 @@ class Vacancies:
     def fits(self, place: Bound, heir: Anchored, figures: Figures) -> bool:
         """True if the place is free, and no smaller than ``figures``."""
         vacancy = self._of(place, heir)
-        return vacancy is not None and all(map(le, astuple(figures), astuple(vacancy.figures)))
+        return vacancy is not None and takeovers.fits_place(figures, vacancy.figures)
 
     def _of(self, place: Bound, heir: Anchored) -> _Vacancy | None:
         if (vacancy := self._vacant.get(hash_of(place.leaf))) is not None:

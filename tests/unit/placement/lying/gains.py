@@ -29,11 +29,14 @@ OPENS = {"resources": (Content.SEALED,), "template": (Content.SEALED, Content.SE
 
 
 class LyingWorld(FencedWorld):
-    """Six organisations with one node each; the first three are the committee. ``accused`` are dead by the mesh's word."""
+    """Six organisations with one node each; the first three are the committee. ``accused`` are dead by the mesh's word.
+
+    No replica ends here, so no place is left to a successor: ``taken_over`` has the liar's own takeovers, as openings by round.
+    """
 
     def __init__(self, seed, liar):
         self.accused, self.shares, self.accepted, self.marks = set(), defaultdict(set), defaultdict(set), set()
-        self.ran_before, self.stopped = {}, set()
+        self.ran_before, self.stopped, self.taken_over = {}, set(), {}
         some = {"least": FIRST_HAND_SINCE, "sealed": True, "hourly": True, "capacity": ROOMY}
         super().__init__(seed, nodes=6, replicas=(), evil=liar, **some)
         self.liar = self.nodes[liar]
@@ -95,15 +98,20 @@ class LyingWorld(FencedWorld):
         beyond = {f"{content.name}: {how}" for content, how in read if not reads(parties, content)}
         return sorted(beyond | ({"it stopped or doubled a replica"} if self.stopped else set()))
 
+    def whole_keys(self):
+        """Yields the round and the piece of each key that the liar can put together."""
+        for (round, piece), members in self.shares.items():
+            if len(members) + (self.liar.number < 3) >= self.key_epoch.threshold:
+                yield round, piece
+
     def keys_read(self):
         """A winner reads its own: a replica that no node ran, by a decision that truly marked it."""
-        for (round, piece), members in self.shares.items():
-            decision = self.watch.secrecy.decisions[round]
-            if len(members) + (self.liar.number < 3) < self.key_epoch.threshold:
-                continue
-            if any(decision.opened.key_of(replica) in self.ran_before for replica in decision.opened.replicas):
+        for round, piece in self.whole_keys():
+            decision = self.watch.secrecy.decisions.get(round)
+            opened = decision.opened if decision else self.taken_over[round]
+            if any(opened.key_of(replica) in self.ran_before for replica in opened.replicas):
                 yield from ((content, "the key of a replica that ran elsewhere") for content in OPENS[piece])
-            elif self.liar.peer not in decision.marked:
+            elif decision is None or self.liar.peer not in decision.marked:
                 yield from ((content, "a key without a mark") for content in OPENS[piece])
 
     def room_read(self):

@@ -7,11 +7,13 @@ from tests.unit.placement.simulator.invariants import opened_of, request_of
 from veil.placement import reasons
 from veil.placement.effects import AskRenewal
 from veil.placement.log.leaves import make_bound
+from veil.placement.log.takeovers import read_takeover
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus, Leaf, Offer, Renew, RenewReply
+from veil.wire.placement.takeovers import Takeover, TakeoverKeyRequest
 
 
 def running(world, rank):
@@ -131,3 +133,52 @@ def offers_one_by_one(world, rank):
 
     on_sending(world.liar, Offer, each)
     world.add(24, rank=rank, policy="Spread")
+
+
+# places
+
+
+def takes_over(world, workload, place):
+    """Asks the committee for the key of the workload's first replica, which is to have that place."""
+    local = world.liar.core.local
+    fields = {"object_id": workload.id, "generation": 1, "replicas": (0,), "epoch": 1, "places": (place,)}
+    signed = local.sign(Takeover(term=local.ranking.term(), expires_s=local.wall_s() + 10, **fields))
+    opened = read_takeover(signed, local.cluster)[1]
+    world.taken_over[opened.round] = opened
+    request = TakeoverKeyRequest(takeover=signed, piece="resources")
+    world.perform(world.liar, [local.send(peer, request) for peer in world.peers[:3]])
+
+
+def waiting(world, rank, **more):
+    """Returns a workload for which no node has room."""
+    for node in world.nodes:
+        node.capacity.closed = True
+    workload = world.add(1, rank=rank, **more)
+    world.pass_s(2)
+    return workload
+
+
+def takes_over_what_runs(world, rank):
+    workload = running(world, rank)
+    takes_over(world, workload, appends_a_leaf(world, workload))
+
+
+def takes_over_with_another_s_place(world, rank):
+    place = appends_a_leaf(world, waiting(world, rank))
+    takes_over(world, waiting(world, rank), place)
+
+
+def takes_over_with_a_place_outside_the_log(world, rank):
+    workload = waiting(world, rank)
+    place = appends_a_leaf(world, workload)
+    takes_over(world, workload, replace(place, leaf=replace(place.leaf, salt=bytes([1]) * 32)))
+
+
+def takes_over_with_its_own_leaf(world, rank):
+    workload = waiting(world, rank)
+    takes_over(world, workload, appends_a_leaf(world, workload))
+
+
+def overstates_its_room(world, rank):
+    claims_the_best(world.liar)
+    world.add(1, rank=rank)

@@ -4,6 +4,8 @@ A lying administrator is in ``tests/unit/node/epochs/test_lying_administrator.py
 ``tests/unit/node/peers/test_copied_parts.py``: neither acts in rounds.
 """
 
+from collections import OrderedDict
+
 import pytest
 
 from tests.unit.placement.lying import lies
@@ -26,8 +28,11 @@ ROLES = {
 """The liar's node, and its rank in the workload's shard."""
 
 AGAINST_HOLDERS = (lies.places_what_runs, lies.retires_what_runs, lies.calls_it_superseded, lies.forges_a_later_leaf)
+ABOUT_PLACES = (lies.takes_over_what_runs, lies.takes_over_with_another_s_place, lies.takes_over_with_a_place_outside_the_log)
 CASES = [
     *((role, lie) for role in ROLES for lie in AGAINST_HOLDERS),
+    *((role, lie) for role in ("coordinator", "coordinator in the committee") for lie in ABOUT_PLACES),
+    *((role, lies.takes_over_with_its_own_leaf) for role in ("stand-in", "stand-in in the committee", "candidate")),
     ("coordinator", lies.starves_the_holder),
     ("coordinator in the committee", lies.starves_the_holder),
     ("coordinator in the committee", lies.forges_its_mark),
@@ -43,7 +48,7 @@ def _cheap(monkeypatch):
     use_cheap_signatures(monkeypatch)
 
 
-def gains(seed, role, lie, spoil=lambda node: None):
+def after(seed, role, lie, spoil=lambda node: None):
     """``spoil`` takes one defence from every honest node."""
     liar, rank = ROLES[role]
     world = LyingWorld(seed, liar)
@@ -51,7 +56,11 @@ def gains(seed, role, lie, spoil=lambda node: None):
         spoil(node)
     lie(world, rank)
     world.pass_s(world.settings.lease_s)
-    return world.gains()
+    return world
+
+
+def gains(*case):
+    return after(*case).gains()
 
 
 def named(value):
@@ -70,6 +79,17 @@ def test_a_liar_gains_nothing(role, lie):
         assert gains(seed, role, lie) == [], f"seed {seed}"
 
 
+@pytest.mark.long
+def test_a_coordinator_that_makes_up_a_place_gets_no_more_than_by_overstating_its_room():
+    """Members cannot tell whether a decision made a leaf. Only ``organisations`` keeps a waiting replica from such a node."""
+    by_place, by_room = (
+        {piece for _, piece in after(FIRST_SEED, "coordinator", lie).whole_keys()}
+        for lie in (lies.takes_over_with_its_own_leaf, lies.overstates_its_room)
+    )
+    assert "resources" in by_place
+    assert by_room == {"resources", "template"}
+
+
 def knows_no_holders(node):
     node.core.holders._held = lambda *arguments: ()
 
@@ -83,6 +103,15 @@ def believes_the_mesh(node):
     node.core.local.probes_confirm = lambda peer: True
 
 
+def believes_any_place(node):
+    node.core.keys._counted = EveryKey()
+
+
+class EveryKey(OrderedDict):
+    def __contains__(self, key):
+        return True
+
+
 def accepts_all_that_fits(node):
     node.core.candidate._share_max = lambda opened: len(opened.replicas)
 
@@ -92,6 +121,10 @@ def accepts_all_that_fits(node):
     ("spoil", "role", "lie", "gain"),
     [
         (knows_no_holders, "coordinator", lies.places_what_runs, "SECRETS: the key of a replica that ran elsewhere"),
+        (knows_no_holders, "coordinator", lies.takes_over_what_runs, "SEALED: the key of a replica that ran elsewhere"),
+        (believes_any_place, "coordinator", lies.takes_over_with_another_s_place, "SEALED: a key without a mark"),
+        (believes_any_place, "coordinator", lies.takes_over_with_a_place_outside_the_log, "SEALED: a key without a mark"),
+        (believes_any_place, "stand-in", lies.takes_over_with_its_own_leaf, "SEALED: a key without a mark"),
         (obeys, "stand-in", lies.retires_what_runs, "it stopped or doubled a replica"),
         (obeys, "stand-in", lies.forges_a_later_leaf, "it stopped or doubled a replica"),
         (obeys, "coordinator", lies.starves_the_holder, "it stopped or doubled a replica"),
