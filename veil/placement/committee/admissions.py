@@ -5,39 +5,40 @@ decrypt. So no single member can hold a round back, change the order or flood th
 undecided, which is the pace of the slowest member.
 
 A coordinator's word is not checked. A round that it does not have, or keeps open, counts only for a while, and one that it opens
-out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`).
+out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`). Organisations take turns, so
+more nodes give a liar no more of that.
 """
 
 from dataclasses import dataclass, field
-from statistics import median
+from statistics import median_high
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.settings import ROUNDS_AT_ONCE, WAIT_SHARE
 from veil.placement.turns import Turns
-from veil.types import SHARDS, PeerId, Shard, Term
+from veil.types import SHARDS, Address, PeerId, Shard, Term
 from veil.wire.placement.admission import QUEUES_MAX, RoundAdmission, RoundQueue
 
 ROUNDS_PER_QUORUM_MAX = 4
 """How many rounds are admitted at once for each quorum that the committee can form. More only make inputs older."""
 
 OVERDUE_FACTOR = 3
-"""A round no longer counts once it has taken this many times as long as those of other coordinators."""
+"""A round no longer counts once it has taken this many times as long as those of other organisations."""
 
 
 @dataclass(slots=True)
 class _Queue:
     """Holds what one coordinator has said. Times are monotonic."""
 
+    organisation: Address
     number: int = -1
     waiting: int = 0
     heard_s: float = 0.0
+    stated: tuple[bytes, ...] = ()
     rounds: dict[bytes, float] = field(default_factory=dict)
-    """When each of its undecided rounds was first stated."""
+    """When each of its undecided rounds was first stated, of those that count."""
     admitted_s: float | None = None
     """When this member admitted its next round; None if it has not."""
-    out_of_turn: int = 0
-    """How many rounds in a row it opened without this member's admission. One is a race with the other members."""
     took_s: float | None = None
     """How long its last round was undecided."""
 
@@ -49,33 +50,52 @@ class Admissions:
         self.local = local
         self._queues: dict[PeerId, _Queue] = {}
         self._turns: Turns[PeerId] = Turns()
+        self._organisations: Turns[Address] = Turns()
+        self._out_of_turn: set[Address] = set()
+        """The organisations whose last round lacked this member's admission. One such round is a race with the other members."""
         self._at_once = 1
 
     def on_queue(self, sender: PeerId, told: RoundQueue) -> Effects:
         """Takes a coordinator's queue, unless a later one has come already."""
-        if self.local.peer not in self.local.committee() or not self._is_coordinator(sender):
+        row = self.local.view.nodes().by_peer.get(sender)
+        if self.local.peer not in self.local.committee() or row is None or not self._is_coordinator(sender):
             return []
-        queue, now = self._queues.setdefault(sender, _Queue()), self.local.now()
+        queue, now = self._queues.setdefault(sender, _Queue(row.organisation)), self.local.now()
         if told.number <= queue.number:
             return []
-        ended = [since_s for round, since_s in queue.rounds.items() if round not in told.rounds]
-        for since_s in ended:
-            queue.took_s = now - since_s
-            self._adjust(queue.took_s)
-        for _ in set(told.rounds) - queue.rounds.keys():
-            queue.out_of_turn = 0 if queue.admitted_s is not None else queue.out_of_turn + 1
-            queue.admitted_s = None
-            self._turns.take(sender)
-        queue.rounds = {round: queue.rounds.get(round, now) for round in told.rounds}
-        queue.number, queue.waiting, queue.heard_s = told.number, told.waiting, now
-        if not told.waiting:
-            queue.admitted_s = None
+        for round in [round for round in queue.rounds if round not in told.rounds]:
+            queue.took_s = now - queue.rounds[round]
+            if queue.took_s <= self._overdue_s(queue):
+                self._adjust(queue.took_s)
+            del queue.rounds[round]
+        for round in sorted(set(told.rounds).difference(queue.stated)):
+            self._opened(sender, round)
+        queue.number, queue.stated, queue.waiting, queue.heard_s = told.number, told.rounds, told.waiting, now
+        if not told.waiting and queue.admitted_s is not None:
+            self._end_turn(sender)
         return self._answers({*self._admit(), *([sender] if told.waiting else [])})
+
+    def _opened(self, coordinator: PeerId, round: bytes) -> None:
+        queue = self._queues[coordinator]
+        if queue.admitted_s is not None or queue.organisation not in self._out_of_turn:
+            queue.rounds[round] = self.local.now()
+        (self._out_of_turn.add if queue.admitted_s is None else self._out_of_turn.discard)(queue.organisation)
+        self._end_turn(coordinator)
+
+    def _end_turn(self, coordinator: PeerId) -> None:
+        """An admission that was not used is a turn, too."""
+        queue = self._queues[coordinator]
+        queue.admitted_s = None
+        self._turns.take(coordinator)
+        self._organisations.take(queue.organisation)
 
     def tick(self) -> Effects:
         """Forgets coordinators that have fallen silent, and admits the next one where a round or an admission is overdue."""
         since_s = self.local.now() - self.local.settings.release_s
-        self._queues = {peer: queue for peer, queue in self._queues.items() if queue.heard_s > since_s}
+        for peer in [peer for peer, queue in self._queues.items() if queue.heard_s <= since_s]:
+            if self._queues[peer].admitted_s is not None:
+                self._end_turn(peer)
+            del self._queues[peer]
         if not self._queues:
             self._at_once = min(self._at_once, ROUNDS_AT_ONCE)
         return self._answers(self._admit())
@@ -113,8 +133,9 @@ class Admissions:
         return admitted
 
     def _order(self) -> list[PeerId]:
-        """Returns the coordinators that wait, the one served longest ago first."""
-        return self._turns.order(sorted(peer for peer, queue in self._queues.items() if queue.waiting), lambda peer: peer)
+        """Returns the coordinators that wait: organisations in turn, and of each the one that was served longest ago."""
+        waiting = self._turns.order(sorted(peer for peer, queue in self._queues.items() if queue.waiting), lambda peer: peer)
+        return self._organisations.order(waiting, lambda peer: self._queues[peer].organisation)
 
     def _load(self) -> int:
         """Counts undecided rounds, and admissions that are about to be used.
@@ -122,18 +143,18 @@ class Admissions:
         An unused one counts only briefly: the members may each have admitted another coordinator, and then agree on the next.
         """
         now, load = self.local.now(), 0
-        for peer, queue in self._queues.items():
-            if queue.rounds and queue.out_of_turn <= 1:
-                overdue_s = self._overdue_s(peer)
-                load += sum(now < since_s + overdue_s for since_s in queue.rounds.values())
+        for queue in self._queues.values():
+            load += sum(now < since_s + self._overdue_s(queue) for since_s in queue.rounds.values())
             load += queue.admitted_s is not None and now < queue.admitted_s + self.local.settings.commit_s / 2
         return load
 
-    def _overdue_s(self, coordinator: PeerId) -> float:
+    def _overdue_s(self, queue: _Queue) -> float:
+        """Returns how long its rounds count. Each other organisation has one voice in that."""
         settings = self.local.settings
-        others = [one.took_s for peer, one in self._queues.items() if peer != coordinator and one.took_s is not None]
-        longest_s = settings.commit_s + settings.release_s
-        return min(longest_s, settings.commit_s + OVERDUE_FACTOR * median(others)) if others else longest_s
+        others = {one.organisation: one.took_s for one in self._queues.values() if one.took_s is not None}
+        others.pop(queue.organisation, None)
+        usual_s = median_high(others.values()) if others else settings.release_s
+        return settings.commit_s + min(settings.release_s, OVERDUE_FACTOR * usual_s)
 
     def _answers(self, peers: set[PeerId]) -> Effects:
         order, effects = self._order() if peers else [], Effects()

@@ -56,6 +56,10 @@ class BurstWorld(LoadWorld):
             return 0.0
         return (len(decided_s) - 1) * evaluation_s / (max(decided_s[-1], self.now - evaluation_s) - decided_s[0])
 
+    def lately(self, evaluation_s, seconds=36):
+        """Returns the part of the best rate that was reached in the last seconds."""
+        return sum(at_s > self.now - seconds for at_s in self.decided_s.values()) * evaluation_s / seconds
+
     @property
     def refused(self):
         """Returns how many rounds have spent pads and ended without a decision."""
@@ -129,7 +133,7 @@ def never_answers(node):
 def test_rounds_wait_out_a_silent_member_side_by_side(monkeypatch):
     world = burst(monkeypatch, 2.0, workloads=60, customise=never_answers)
     world.run_for(90)
-    assert len([at_s for at_s in world.decided_s.values() if at_s > world.now - 40]) >= 0.75 * 40 / 2.0, f"seed {SEED}"
+    assert world.lately(2.0) >= 0.75, f"seed {SEED}"
 
 
 @pytest.mark.long
@@ -145,7 +149,45 @@ def test_a_coordinator_that_states_rounds_that_it_does_not_have_stops_nobody(mon
 
     lie(1)
     world.run_for(60)
-    assert len(world.decided_s) >= 0.8 * 60 / 2.0, f"seed {SEED}"
+    assert world.lately(2.0) >= 0.8, f"seed {SEED}"
+
+
+def states_rounds_in_turn(step):
+    """Each speaks only once the members have forgotten it."""
+    return {step // 24 % 2: {"rounds": (b"%016d" % step,), "waiting": 0}} if step % 24 == 0 else {}
+
+
+def holds_its_turns(step):
+    return {liar: {"rounds": (b"%015d%d" % (step // 30, liar),), "waiting": 1} for liar in range(2)}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lie", [states_rounds_in_turn, holds_its_turns], ids=lambda lie: lie.__name__)
+def test_an_organisation_with_several_coordinators_stops_nobody(monkeypatch, lie):
+    world = burst(monkeypatch, 2.0, workloads=60)
+    liars, peers = world.nodes[6:8], world.peers[6:8]
+    for node in world.nodes:
+        node.view.node_rows = [replace(row, origin="liar") if row.peer in peers else row for row in node.view.node_rows]
+    for liar in liars:
+        liar.core.coordinator.queue.tell = lambda *arguments: []
+
+    def speak(step):
+        for number, fields in lie(step).items():
+            told = RoundQueue(number=step, **fields)
+            world.perform(liars[number], [liars[number].core.local.send(peer, told) for peer in world.peers[:3]])
+        world.after(0.5, speak, step + 1)
+
+    speak(0)
+    world.run_for(80)
+    assert world.lately(2.0) >= 0.8, f"seed {SEED}"
+
+
+def test_an_admission_that_is_handed_back_was_a_turn(monkeypatch):
+    world = burst(monkeypatch, 2.0)
+    admissions, (first, second, honest) = world.nodes[0].core.admissions, sorted(world.peers[1:4])
+    for number, (peer, waiting) in enumerate([(first, 1), (second, 1), (honest, 1), (first, 0), (first, 1), (second, 0)]):
+        sent = admissions.on_queue(peer, RoundQueue(number=number, rounds=(), waiting=waiting))
+    assert [one.peer for one in sent] == [honest]
 
 
 def test_a_waiting_replica_says_how_many_workloads_are_ahead(monkeypatch):
