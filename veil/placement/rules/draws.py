@@ -80,7 +80,10 @@ class CandidateDraws:
         return slices[number % len(slices)]
 
     def slices(self) -> list[tuple[PeerId, ...]]:
-        """Returns the fewest draws that ask every node. Those with the replicas' data are in each."""
+        """Returns the fewest draws that ask every node. Those with the replicas' data are in each.
+
+        Each is a run of the order, so a node that comes or goes moves few others to another slice.
+        """
         order = self._order(0)
         if len(order) <= self.places:
             return [tuple(order)]
@@ -94,7 +97,7 @@ class CandidateDraws:
         count = max(1, math.ceil((len(company) + len(others)) / max(1, width)), math.ceil(len(others) / max(1, spare)))
         ranks, slices, begin = {peer: rank for rank, peer in enumerate(order)}, [], 0
         for number in range(count):
-            own = others[number::count]
+            own = others[number * len(others) // count : (number + 1) * len(others) // count]
             size = min(len(company), width - len(own))
             due = [*known, *own, *(company[(begin + step) % len(company)] for step in range(size)), *others[: self.places]]
             slices.append(tuple(sorted(list(dict.fromkeys(due))[: self.places], key=ranks.__getitem__)))

@@ -1,6 +1,7 @@
 """In a cluster with more nodes than one decision asks, a search asks each node once, and then ends."""
 
 import math
+import random
 from dataclasses import replace
 
 import msgspec
@@ -12,7 +13,7 @@ from tests.unit.placement.coordinator.placing_world import NO_RETRY, PlacingWorl
 from tests.unit.placement.simulator.doubles import StaticView, Workload, identity_of, node_row, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import SMALL
 from veil.placement import reasons
-from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_PER_RETRY
+from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_PER_RETRY, RoomSearch, next_slice
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored
@@ -65,6 +66,20 @@ def test_the_slices_ask_every_node_and_strangers_together(nodes, own, fewest):
 
 def test_a_thousand_nodes_take_63_draws():
     assert len(draws_among(1000, 0)[1].slices()) == 63
+
+
+@pytest.mark.parametrize("own", [0, 160, 320])
+@pytest.mark.parametrize("every", [3, 10])
+def test_a_search_ends_soon_although_nodes_come_and_go(own, every):
+    (peers, draws), chance, search, decisions = draws_among(320, own), random.Random(1), RoomSearch(), 0
+    away = chance.sample(peers, 4)
+    while not search.is_complete:
+        if decisions % every == 0:
+            away = away[1:] if len(away) > 4 else [*away, chance.choice(peers)]
+        among = replace(draws, able=set(peers).difference(away))
+        asked, decisions = next_slice(among, search, ()), decisions + 1
+        assert asked.draw < decisions <= 30, "seed 1"
+        search = replace(search.after_full(among.candidates(asked.draw), asked.sought), draw=asked.draw + 1)
 
 
 def test_an_owner_puts_its_own_data_s_node_into_each_draw_and_no_stranger():

@@ -64,7 +64,10 @@ def next_slice(draws: CandidateDraws, search: RoomSearch, holders: Collection[Pe
     if all(map(draws.found.envelope.steering.place, draws.replicas)):
         return Slice(search.draw, sought.intersection(draws.with_data()))
     if not is_any_draw_allowed(draws.view, draws.found):
-        return Slice(search.draw, sought)
+        if search.slices < len(slices):
+            return Slice(search.draw, sought)
+        # Nodes have come or gone during the lap. After so many decisions, members allow the draw of any slice.
+        return Slice(max(range(len(slices)), key=lambda draw: len(set(slices[draw]) - search.full)), sought)
     lacking = sought.difference(holders)
     unasked = lacking - search.full
     following = range(search.draw, search.draw + len(slices))
