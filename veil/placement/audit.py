@@ -237,10 +237,11 @@ def _takeover(case: _Case) -> Result | None:
     if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
     place = takeover.places[opened.replicas.index(leaf.replica)]
-    is_gone = anchored(local.view, ObjectId(place.leaf.object_id)) is None and place.leaf.object_id[:16] == leaf.object_id[:16]
-    if not leaf_is_appended(local, place) or not (is_gone or takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id))):
-        return Result("takeover", CheckState.LIE, "the place is not in the log, or was not left to it", (coordinator,))
+    if not leaf_is_appended(local, place) or place.leaf.object_id[:16] != leaf.object_id[:16]:
+        return Result("takeover", CheckState.LIE, "the place is not in the log, or is of another namespace", (coordinator,))
     message = f"it took over its node's place of append {place.shard}-{place.sequence}, without a decision"
+    if not takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id)):  # its owner may have changed or deleted it since
+        return Result("takeover", CheckState.SKIPPED, f"{message}; the chain does not show now that the place was left to it")
     return Result("takeover", CheckState.OK, message)
 
 

@@ -79,6 +79,11 @@ class Local:
         ranks = self.ranking.coordinators(shard, term)
         return peer in ranks and all(map(self.is_gone, ranks[: ranks.index(peer)]))
 
+    def serves_term(self, term: Term) -> bool:
+        """True if ``term`` is the present one, or has ended while a round could be open."""
+        present = self.ranking.term()
+        return term == present or (term < present and self.term_age_s() <= self.settings.round_s)
+
     def acting_for(self, shard: Shard) -> list[PeerId]:
         """Returns the node that acts for the shard as seen from here, if any does."""
         term = self.ranking.term()

@@ -249,8 +249,8 @@ class CapacityPort(Protocol):
         """Makes a reservation last: it has no TTL any more."""
         ...
 
-    def restore(self, key: ReplicaKey, figures: Figures) -> None:
-        """Counts ``figures`` as taken by ``key`` until it is released, whether they fit or not."""
+    def restore(self, key: ReplicaKey, figures: Figures, ttl_s: float | None = None) -> None:
+        """Counts ``figures`` as taken by ``key``, whether they fit or not: for ``ttl_s``, or until it is released."""
         ...
 
     def release(self, key: ReplicaKey) -> None: ...

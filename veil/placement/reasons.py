@@ -63,6 +63,7 @@ SPOILT = (TELEMETRY_MISSING, CIPHERTEXT_REUSED, BUDGET_EXHAUSTED)
 
 # of a candidate that declines
 CAPACITY_SHORT = "CapacityShort"
+OUTGROWN = "Outgrown"
 KEY_UNAVAILABLE = "KeyUnavailable"
 ALREADY_BOUND = "AlreadyBound"
 RELEASED = "Released"

@@ -87,9 +87,9 @@ class PromisedCapacity(ABC):
             promise.expires_s = None
             self._promises[key] = promise
 
-    def restore(self, key: Hashable, figures: Figures) -> None:
-        """Renews a promise of before the node's restart until it is released, whether it fits or not."""
-        self._promises[key] = _Promise(figures, None)
+    def restore(self, key: Hashable, figures: Figures, ttl_s: float | None = None) -> None:
+        """Promises again what was promised before, whether it fits or not: for ``ttl_s``, or until it is released."""
+        self._promises[key] = _Promise(figures, None if ttl_s is None else self._clock.monotonic_s() + ttl_s)
 
     def release(self, key: Hashable) -> None:
         """Frees the room that was promised to ``key``. Unknown keys are fine."""

@@ -85,6 +85,8 @@ class InstanceReports:
         self.is_writing_status = False
         """True while a workload's status is stored: that change is no reason to compute it again."""
         self.events = InstanceEvents(store, clock)
+        self.on_unshown: Callable[[ReplicaKey, InstanceStatus], None] = lambda key, status: None
+        """Is told what is said of a replica that has no Instance here, such as a place of a pool."""
 
     def report(
         self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
@@ -99,6 +101,8 @@ class InstanceReports:
         if live is not None:
             self._heard_s[_key(live)] = self._clock.monotonic_s()
             self._show(live, wanted, status, bound)
+        else:
+            self.on_unshown(ReplicaKey(wanted, generation, replica), status)
 
     def _show(self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None) -> None:
         before, spec = live.get("status", {}), live["spec"]

@@ -15,6 +15,7 @@ from veil.placement.rules.eligibility import WORKLOAD, anchored
 from veil.store.envelopes import envelope_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
+from veil.wire.placement.rounds import InstanceStatus
 
 GATHER_S = 0.3
 GATHER_MAX_S = 2.0
@@ -39,9 +40,10 @@ class PoolsCapability(Capability):
         self._pooled: set[ReplicaKey] = set()
         """The replicas that have had a pool since they last had a node."""
         self._has_news = False
-        self._running: dict[ObjectId, asyncio.Task[None]] = {}
+        self._running: dict[ObjectId, tuple[PlacePool, asyncio.Task[None]]] = {}
         self._left_over: set[ObjectId] = set()
         node.state.store.subscribe("Instance", self._instance_changed)
+        node.state.reports.on_unshown = self._place_reported
 
     def loops(self) -> list[Periodic]:
         return [
@@ -50,9 +52,13 @@ class PoolsCapability(Capability):
         ]
 
     async def close(self) -> None:
-        for task in self._running.values():
+        for task in (tasks := [task for _, task in self._running.values()]):
             task.cancel()
-        await asyncio.gather(*self._running.values(), return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _place_reported(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        if key.object_id in self._running:
+            self._running[key.object_id][0].reasons[key.replica] = status.reason
 
     def _generation(self, of: ObjectId) -> Generation | None:
         found = anchored(self._state.view, of)
@@ -82,7 +88,8 @@ class PoolsCapability(Capability):
             self._begin(PlacePool(self._host, workloads, self._random.bytes(16)))
 
     def _begin(self, pool: PlacePool) -> None:
-        task = self._running[pool.envelope.object_id] = asyncio.create_task(pool.run(), name="a pool")
+        task = asyncio.create_task(pool.run(), name="a pool")
+        self._running[pool.envelope.object_id] = pool, task
         task.add_done_callback(lambda _: self._running.pop(pool.envelope.object_id))
 
     async def _waiting(self) -> list[WaitingWorkload]:

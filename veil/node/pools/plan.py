@@ -8,9 +8,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import astuple, dataclass
 from itertools import zip_longest
 
-from veil.placement.log.takeovers import can_take_over, wishes_of
+from veil.placement.log.takeovers import SMALL, can_take_over, fits_place, wishes_of
 from veil.placement.rules.policies import manner_of
-from veil.types import Figures, ObjectId, ReplicaKey
+from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources
 from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Bound
@@ -21,9 +21,6 @@ WORKLOADS_MIN = 3
 PLACES_MAX = 2 * REPLICAS_PER_ROUND_MAX
 REPLICAS_MAX = 8
 """A workload with more waiting replicas makes good use of a decision of its own."""
-
-SMALL = Figures(cpu_milli=1000, memory_bytes=2 << 30, disk_bytes=4 << 30, gpu_count=0)
-"""The largest replica that shares a pool. For larger ones the best node matters more than a decision."""
 
 CLOSE_BITS = 2
 """Sizes share a pool if they lie between the same two powers of four."""
@@ -41,7 +38,7 @@ class WaitingWorkload:
     def can_share(self) -> bool:
         envelope, needs = self.envelope, self.resources.needs
         is_particular = envelope.anti_affinity or envelope.steering.belongs_to_nodes or envelope.datasets or needs.ports
-        is_small = all(own <= most for own, most in zip(astuple(self.resources.total()), astuple(SMALL), strict=True))
+        is_small = fits_place(self.resources.total(), SMALL)
         return can_take_over(envelope) and not is_particular and is_small and len(self.keys) <= REPLICAS_MAX
 
     @property

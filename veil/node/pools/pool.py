@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from veil.errors import VeilError
 from veil.node.pools.plan import WaitingWorkload, envelope_for, share_out, size_for
+from veil.placement import reasons
 from veil.placement.log.takeovers import POOL_MAX_S
 from veil.placement.settings import PlacementSettings
 from veil.types import Generation, Obj, ObjectId, ReplicaKey
@@ -23,6 +24,9 @@ log = logging.getLogger(__name__)
 LOOK_S = 0.1
 WANTED_AGAIN_S = 0.3
 """How often the pool's coordinator is asked until there is a place: it may not have read the pool yet."""
+
+UNDER_WAY = (reasons.PLACING, reasons.APPENDING, reasons.LISTENING)
+"""What the coordinator says of a place that it is still looking for."""
 
 TOLD_PER_OFFER = 3
 """How often the workloads' coordinators are told within ``offer_s``, for which they wait each time."""
@@ -48,13 +52,16 @@ class PlacePool:
         self._workloads = workloads
         self._shared: dict[ObjectId, tuple[Bound, ...]] = {one.envelope.object_id: () for one in workloads}
         """The places of each workload that is still told of them."""
+        self.reasons: dict[int, str] = {}
+        """What the pool's coordinator last said of each place that has no node."""
 
     async def run(self) -> None:
         telling = asyncio.create_task(self._keep_telling())
+        until_s = asyncio.get_running_loop().time() + POOL_MAX_S - self._hand_out_s
         try:
             async with asyncio.timeout(POOL_MAX_S):
                 await self._host.create(self.envelope, size_for(self._workloads))
-                self._shared = share_out(self._workloads, places := await self._places())
+                self._shared = share_out(self._workloads, places := await self._places(until_s))
                 log.info("a pool has %d of %d places, for %d workloads", len(places), self.envelope.replicas, len(self._shared))
                 self._tell()
                 await self._until_taken()
@@ -79,27 +86,33 @@ class PlacePool:
         told = (one for one in self._workloads if one.envelope.object_id in self._shared)
         return [one for one in told if any(self._host.placed(key) is None for key in one.keys)]
 
-    async def _places(self) -> list[Bound]:
-        """Waits for all places, or until a round's time has passed without a new one."""
+    async def _places(self, until_s: float) -> list[Bound]:
+        """Waits for the places that the coordinator is looking for. Of one that it has not spoken of, for a round's time."""
         loop, settings, pool = asyncio.get_running_loop(), self._host.settings, self.envelope.object_id
-        found: list[Bound] = []
-        asked_s, news_s = float("-inf"), loop.time()
-        while len(found) < self.envelope.replicas and loop.time() < news_s + settings.commit_s + settings.release_s:
-            if loop.time() >= asked_s + (settings.renew_s if found else WANTED_AGAIN_S):
+        found: dict[int, Bound] = {}
+        asked_s, unheard_s = float("-inf"), loop.time() + settings.commit_s + settings.release_s
+
+        def is_awaited(number: int) -> bool:
+            return self.reasons[number] in UNDER_WAY if number in self.reasons else loop.time() < unheard_s
+
+        while loop.time() < until_s and any(is_awaited(one) for one in range(self.envelope.replicas) if one not in found):
+            if loop.time() >= asked_s + (settings.renew_s if found or self.reasons else WANTED_AGAIN_S):
                 asked_s = loop.time()
                 self._host.tell(PoolWanted(object_id=pool))
             await asyncio.sleep(LOOK_S)
             generation = self._host.generation(pool) or Generation(0)
-            placed = (self._host.placed(ReplicaKey(pool, generation, number)) for number in range(self.envelope.replicas))
-            before, found = found, [place for place in placed if isinstance(place, Bound)]
-            news_s = loop.time() if len(found) > len(before) else news_s
-        return found
+            placed = {one: self._host.placed(ReplicaKey(pool, generation, one)) for one in range(self.envelope.replicas)}
+            found = {number: place for number, place in placed.items() if isinstance(place, Bound)}
+        return [*found.values()]
+
+    @property
+    def _hand_out_s(self) -> float:
+        """A takeover has its answer within ``offer_s``, and its append within ``reserve_s``."""
+        return self._host.settings.offer_s + self._host.settings.reserve_s
 
     async def _until_taken(self) -> None:
-        """A takeover has its answer within ``offer_s``, and its append within ``reserve_s``."""
-        settings = self._host.settings
         self._host.tell(PoolWanted(object_id=self.envelope.object_id))
-        for _ in range(round((settings.offer_s + settings.reserve_s) / LOOK_S)):
+        for _ in range(round(self._hand_out_s / LOOK_S)):
             if not self._waiting():
                 return
             await asyncio.sleep(LOOK_S)

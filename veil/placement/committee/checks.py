@@ -143,7 +143,7 @@ def coordinator_has_its_turn(case: Case) -> Objection | None:
     local, term = case.local, Term(case.open.term)
     if local.view.policy().least_version < FIRST_HAND_SINCE:
         return None
-    if term > local.ranking.term() or (term < local.ranking.term() and local.term_age_s() > local.settings.round_s):
+    if not local.serves_term(term):
         return Objection(reasons.NOT_COORDINATOR, "the round belongs to another term", wait=term > local.ranking.term())
     if not local.may_act(case.coordinator, Shard(case.open.shard), term):
         return Objection(reasons.NOT_COORDINATOR, "a coordinator of a higher rank answers", wait=True)

@@ -212,8 +212,8 @@ class KeyKeeper:
         if any(self._taken.get(place, key) != key for place, key in taking.items()):
             raise Untrusted("another replica has taken over the place")
         if checked not in self._counted:  # not by its round: an opening of the oldest form can take any name
-            if not self.local.may_act(coordinator, shard, term):
-                raise Untrusted("a coordinator of a higher rank answers")
+            if not self.local.serves_term(term) or not self.local.may_act(coordinator, shard, term):
+                raise Untrusted("it is of another term, or a coordinator of a higher rank answers")
             takeovers.check_places(self.local, takeover, found)
         self._taken |= taking
         self._counted[checked] = None

@@ -73,6 +73,8 @@ class Conditions:
         self.local = local
         self._leases = leases
         self._shown: dict[ReplicaKey, tuple[str, str]] = {}
+        self._queued_s: dict[ReplicaKey, float] = {}
+        """When each was first shown to wait for the committee."""
         self._queue_due_s: float | None = None
         """When the queue is shown next; None while nothing waits."""
         self._all_due_s = float("-inf")
@@ -88,6 +90,11 @@ class Conditions:
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a replica that does not wait any more."""
         self._shown.pop(key, None)
+        self._queued_s.pop(key, None)
+
+    def queued_for_s(self, key: ReplicaKey) -> float:
+        """Returns how long ago the replica was first shown to wait for the committee; infinity if it was not."""
+        return self.local.now() - self._queued_s.get(key, float("-inf"))
 
     def show(self, key: ReplicaKey, reason: str, message: str) -> Effects:
         """Shows a replica's reason when it changes.
@@ -104,6 +111,8 @@ class Conditions:
         if is_known or (busy and before in _CONDITIONS.values()):
             return []
         self._shown[key] = reason, message
+        if message.startswith(IN_QUEUE):
+            self._queued_s.setdefault(key, self.local.now())
         message = message[:REASON_MAX_CHARS]
         return [Show(key, InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s()))]
 

@@ -107,7 +107,7 @@ class Coordinator:
         )
         self.groups = GroupSearches(local, host, trials)
         self.handover = Handover(local, self.backlog, self._conditions, self._setting)
-        self.takeovers = TakeoverOffers(local, self.shards, self._waiting)
+        self.takeovers = TakeoverOffers(local, self.shards, self._conditions, self._waiting)
         self._pools = WantedPools(local)
         self._wanted: list[WantedReplica] = []
         """The replicas that have an Instance object."""

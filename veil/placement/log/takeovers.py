@@ -28,6 +28,9 @@ from veil.wire.signed import Signed, open_signed
 POOL_MAX_S = 120.0
 """How long a pool may hold its places."""
 
+SMALL = Figures(cpu_milli=1000, memory_bytes=2 << 30, disk_bytes=4 << 30, gpu_count=0)
+"""The largest replica that shares a pool, or whose place waits for a next run. Beyond it, room matters more than a decision."""
+
 
 def are_allowed(view: ClusterView) -> bool:
     """True if all nodes know takeovers. With a state channel a decision is faster, because its leaf waits for no block."""

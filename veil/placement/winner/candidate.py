@@ -403,7 +403,7 @@ class Candidate:
         promised = resources.total(overhead_bytes=self.local.traits.overhead_bytes(offered.found.envelope.selected_labels))
         if not all(self.vacancies.fits(place, offered.found, promised) for place in offered.places.values()):
             self.vacancies.give_up(offered.open.object_id)
-            return [self._answer(offered, self._declined(offered, reasons.CAPACITY_SHORT))]
+            return [self._answer(offered, self._declined(offered, reasons.OUTGROWN))]
         effects: Effects = []
         try:
             with self._holdings.together():
@@ -434,7 +434,7 @@ class Candidate:
                 continue
             if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, besides=key)):
                 break
-            if not self._has_needs(key, resources) or not self._take_room(key, promised):
+            if not self._has_needs(key, resources) or not self._take_room(key, promised, has_place=bool(offered.places)):
                 unable = True
                 break
             leaf = self._leaf(offered, replica)
@@ -459,8 +459,11 @@ class Candidate:
         )
         return self.local.send(offered.coordinator, accept)
 
-    def _take_room(self, key: ReplicaKey, figures: Figures) -> bool:
-        """Reserves the room, if need be that which is kept for the workload."""
+    def _take_room(self, key: ReplicaKey, figures: Figures, *, has_place: bool) -> bool:
+        """Reserves the room, if need be that which is kept for the workload. A place is not weighed against what is free."""
+        if has_place:
+            self._capacity.restore(key, figures, self.local.settings.reserve_s)
+            return True
         reserve = partial(self._capacity.reserve, key, figures, self.local.settings.reserve_s)
         return reserve() or (self.vacancies.give_up(key.object_id) and reserve())
 

@@ -87,7 +87,8 @@ class Vacancies:
         else:
             heir = None
         if heir is not None and takeovers.can_take_over(found.envelope):
-            kept_s = self.local.settings.lease_s + (0 if heir == found.object_id else PLACE_KEPT_MAX_S)
+            is_small = takeovers.fits_place(decode(binding.resources, Resources).total(), takeovers.SMALL)
+            kept_s = self.local.settings.lease_s + (PLACE_KEPT_MAX_S if heir != found.object_id and is_small else 0)
             vacancy = _Vacancy(place, _figures(binding, tenant), tenant.wishes, heir, self.local.now() + kept_s)
             self._vacant[hash_of(place.leaf)], self._offer_s = vacancy, 0.0
             self._capacity.restore(_room_of(place), vacancy.figures)

@@ -8,7 +8,8 @@ import pytest
 from veil.errors import ChainUnavailable
 from veil.node.pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
 from veil.node.pools.pool import PlacePool, PoolHost
-from veil.placement.log.takeovers import wishes_of
+from veil.placement import reasons
+from veil.placement.log.takeovers import POOL_MAX_S, wishes_of
 from veil.placement.settings import LAN
 from veil.types import ReplicaKey
 from veil.wire.needs import ContainerResources
@@ -117,6 +118,22 @@ async def test_a_pool_hands_out_the_places_that_it_got_and_is_deleted(room):
     assert cluster.deleted == [pool.envelope.name]
     assert cluster.waits[0] == began_s, "the workloads wait from the start"
     assert cluster.waits[-1] - began_s < (2 if room == 3 else LAN.commit_s + LAN.release_s + 2)
+
+
+@pytest.mark.parametrize(
+    ("reason", "placed_s", "ends_s"),
+    [(reasons.PLACING, 60, 60), (reasons.PLACING, 600, POOL_MAX_S - LAN.offer_s - LAN.reserve_s), (reasons.NO_NODE_FITS, 60, 1)],
+    ids=["behind other rounds", "behind too many", "without room"],
+)
+async def test_a_pool_waits_while_its_coordinator_looks_for_places(reason, placed_s, ends_s):
+    cluster, loop = Cluster(0), asyncio.get_running_loop()
+    pool, began_s = PlacePool(cluster.host, ALIKE, bytes(16)), loop.time()
+    pool.reasons = dict.fromkeys(range(3), reason)
+    room = loop.call_later(placed_s, setattr, cluster, "room", 3)
+    await pool.run()
+    room.cancel()
+    assert ends_s <= loop.time() - began_s <= ends_s + LAN.renew_s + 1
+    assert all(one.keys[0] in cluster.placed for one in ALIKE) == (placed_s == ends_s)
 
 
 async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():

@@ -250,8 +250,8 @@ class SimpleCapacity:
     def confirm(self, key):
         self.taken[key] = (self.taken[key][0], float("inf"))
 
-    def restore(self, key, figures):
-        self.taken[key] = (figures, float("inf"))
+    def restore(self, key, figures, ttl_s=None):
+        self.taken[key] = (figures, float("inf") if ttl_s is None else self.clock.monotonic_s() + ttl_s)
 
     def release(self, key):
         self.taken.pop(key, None)

@@ -110,10 +110,14 @@ class SuccessionWorld(FencedWorld):
             self.control(of, desired)
 
     def control(self, of, desired):
-        """Goes by what the coordinator has heard, as the controller does."""
+        """Goes by what the coordinator has heard, as the controller does. A renewal brings a forgotten Instance back."""
         coordinators = [node for node in self.nodes if node.core and node.core.coordinator.shards.is_acting(shard_of(of))]
-        keys = {f"{key.generation}-{key.replica}": key for key in self.phases if key.object_id == of}
         for node in coordinators[:1]:
+            unknown = (key for key in node.core.leases.all() if key.object_id == of and key not in node.core.coordinator.backlog)
+            if back := {key: "" for key in unknown if not node.core.leases.is_retired(key)}:
+                self.phases = back | self.phases
+                return
+            keys = {f"{key.generation}-{key.replica}": key for key in self.phases if key.object_id == of}
             observed = [_observed(name, key, node.core.leases.get(key)) for name, key in keys.items()]
             step = next_step(desired, observed)
             for name in step.remove:

@@ -15,6 +15,8 @@ from veil.placement.rules.ranking import shard_of
 from veil.rollout.strategy import Strategy
 from veil.types import Figures
 from veil.wire.codec import decode
+from veil.wire.objects import encode_envelope, read_envelope
+from veil.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.wire.placement.rounds import Accept, ContentKeyShare, Decline, LeafBatch, Telemetry
 from veil.wire.placement.takeovers import Takeover, TakeoverKeyRequest
 
@@ -45,8 +47,9 @@ def test_a_node_s_answer_does_not_depend_on_what_it_has_free(spoilt):
     assert (full == empty == ["Decline"]) != spoilt
 
 
-def test_a_full_node_takes_the_same_size_as_an_empty_one_does():
-    assert answers_of_a_node(0, SMALL) == ["Accept"]
+@pytest.mark.parametrize("load", [0, -1], ids=["full", "overdrawn"])
+def test_a_full_node_takes_the_same_size_as_an_empty_one_does(load):
+    assert answers_of_a_node(load, SMALL) == ["Accept"]
 
 
 class Scene:
@@ -59,12 +62,12 @@ class Scene:
         world.control = lambda of, desired: None
         self.new = world.anchor(name, 2, **new)
 
-    def shares(self, replica=0, *, by=None, place=None):
+    def shares(self, replica=0, *, by=None, place=None, term=None):
         """Returns how many members give the node their share of the key."""
         world, since = self.world, len(self.world.said)
         author = by or world.coordinator_of(self.new)
         takeover = Takeover(
-            term=author.view.term(),
+            term=author.view.term() if term is None else term,
             object_id=self.new.id,
             generation=world.desired[self.new.id].generation,
             replicas=(replica,),
@@ -123,16 +126,42 @@ def test_a_stand_in_gets_no_key_while_the_coordinator_answers():
     assert scene.shares(by=scene.world.by_peer[ranking.coordinators(shard_of(scene.new.id), ranking.term())[1]]) == 0
 
 
+def test_the_next_term_s_coordinator_gets_no_key_yet():
+    scene = Scene()
+    ranking = scene.world.nodes[0].core.local.ranking
+    first = ranking.coordinators(shard_of(scene.new.id), term := ranking.term() + 1)[0]
+    assert scene.shares(by=scene.world.by_peer[first], term=term) == 0
+
+
+def evidence_of(world, workload):
+    """Returns the coordinator's own node, and what an audit finds there about the workload's one replica."""
+    ((_, new),) = world.places(workload).values()
+    local = world.coordinator_of(workload).core.local
+    row = local.view.log_at(new.shard, new.sequence)
+    batch, signed = decode(world.blobs[row.data], LeafBatch), world.takeovers[new.leaf.round]
+    return local, Evidence(row=row, index=batch.leaves.index(hash_of(new.leaf)), batch=batch, bound=new, takeover=signed)
+
+
+def test_an_owner_that_changes_a_label_makes_no_liar_of_the_coordinator():
+    world = SuccessionWorld()
+    world.settle(first := world.anchor("run-0", 1, parallelism=1, fields={"labels": {LABEL_NEXT_RUN: "run-1"}}))
+    world.settle(second := world.anchor("run-1", 1, parallelism=1))
+    local, evidence = evidence_of(world, second)
+    row, demand = world.rows[first.id]
+    local.view.add(
+        replace(row, envelope=encode_envelope(msgspec.structs.replace(read_envelope(row.envelope), labels={}))), demand
+    )
+    report = audit(local, evidence)
+    assert (report.liars, report.results[-1].state) == ((), CheckState.SKIPPED)
+
+
 def test_an_audit_names_the_place_and_catches_a_takeover_that_is_not_the_leaf_s():
     world = SuccessionWorld()
     world.settle(web := world.anchor("web", 1, strategy=IN_PLACE))
     ((_, old),) = world.places(web).values()
     world.settle(world.anchor("web", 1, strategy=IN_PLACE))
-    ((_, new),) = world.places(web).values()
-    local, signed = world.coordinator_of(web).core.local, world.takeovers[new.leaf.round]
-    row = local.view.log_at(new.shard, new.sequence)
-    batch = decode(world.blobs[row.data], LeafBatch)
-    evidence = Evidence(row=row, index=batch.leaves.index(hash_of(new.leaf)), batch=batch, bound=new, takeover=signed)
+    local, evidence = evidence_of(world, web)
+    new, signed = evidence.bound, evidence.takeover
     report = audit(local, evidence)
     assert (report.state, new.leaf.transcript) == (CheckState.OK, transcript_of(signed))
     assert f"append {old.shard}-{old.sequence}" in report.results[-1].message

@@ -9,7 +9,7 @@ from tests.unit.placement.takeovers.succession import HOME, ROOMY, SuccessionWor
 from veil.placement.log.takeovers import POOL_MAX_S
 from veil.rollout.strategy import Strategy, StrategyType
 from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
-from veil.wire.placement.rounds import ContentKeyShare
+from veil.wire.placement.rounds import ContentKeyShare, Decline
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
 from veil.wire.placement.waiting import TryAgain
 from veil.wire.policy import STRICT_SINCE
@@ -53,6 +53,17 @@ def test_one_node_sees_the_figures_of_a_larger_template_and_kept_room_does_not_b
     assert len({message.places[0].leaf.peer for _, message in world.heard(Takeover)}) == 1
 
 
+@pytest.mark.long
+def test_a_node_that_declines_for_anti_affinity_ends_no_other_takeover():
+    """The surge can land beside an old replica, whose place is then of no use."""
+    answers = []
+    for seed in range(1, 5):
+        world = SuccessionWorld(seed)
+        rolled_out(world, 4, Strategy(), first={"apart": True}, apart=True)
+        answers.append([type(message) for _, message in world.heard(Takeover | Decline)])
+    assert any(Takeover in one[one.index(Decline) :] for one in answers if Decline in one), answers
+
+
 def test_a_replica_that_was_not_ready_leaves_no_place():
     world = SuccessionWorld()
     world.ready = False
@@ -76,8 +87,9 @@ def test_a_job_takes_one_decision_however_many_replicas_it_runs(completions):
     assert world.decisions == 1
 
 
-def run(world, number):
-    workload = world.anchor(f"run-{number}", 1, parallelism=1, fields={"labels": {LABEL_NEXT_RUN: f"run-{number + 1}"}})
+def run(world, number, figures=SMALL):
+    labels = {LABEL_NEXT_RUN: f"run-{number + 1}"}
+    workload = world.anchor(f"run-{number}", 1, figures, parallelism=1, fields={"labels": labels})
     world.settle(workload)
     return workload
 
@@ -110,6 +122,13 @@ def test_a_place_waits_for_a_next_run_no_longer_than_its_limit():
     assert world.free() == [ROOMY] * 4
 
 
+def test_a_large_place_does_not_wait_for_a_next_run():
+    world = SuccessionWorld()
+    run(world, 0, replace(SMALL, cpu_milli=2000))
+    world.pass_s(world.settings.lease_s)
+    assert world.free() == [ROOMY] * 4
+
+
 def pool_of(world, places):
     """Returns a pool once it has its places, and their proofs."""
     pool = world.anchor("pool", places, confidential=False, fields={"pool": True, "body": b""})
@@ -136,13 +155,42 @@ def test_the_workloads_of_a_pool_share_its_decision_and_its_room():
     assert sum(free.cpu_milli for free in world.free()) == 4 * ROOMY.cpu_milli - 3 * small.cpu_milli
 
 
+def awaits_a_pool(world, workload, seconds):
+    for _ in range(round(seconds / (step_s := world.settings.offer_s / 2))):
+        tell(world, workload, OfferedPlaces(object_id=workload.id, places=()))
+        world.pass_s(step_s)
+
+
+def queued(world):
+    """Returns a workload that was shown to wait for the committee, whose members then admit rounds again."""
+    for node in world.nodes:
+        node.core.admissions._at_once = 0
+    heir = world.anchor("small", 1)
+    world.pass_s(2 * world.settings.commit_s)
+    awaits_a_pool(world, heir, world.settings.offer_s)
+    for node in world.nodes:
+        node.core.admissions._at_once = 1
+    return heir
+
+
 def test_a_workload_waits_for_a_pool_only_while_its_home_node_says_so():
     world = SuccessionWorld()
-    heir = world.anchor("small", 1)
-    tell(world, heir, OfferedPlaces(object_id=heir.id, places=()))
-    world.pass_s(world.settings.offer_s - 0.5)
+    awaits_a_pool(world, heir := queued(world), 2 * world.settings.offer_s)
     assert world.decisions == 0
-    assert world.settle(heir) < 5
+    assert world.settle(heir) < world.settings.offer_s + 5
+
+
+def test_a_home_node_cannot_hold_back_a_replica_that_does_not_queue():
+    world = SuccessionWorld()
+    awaits_a_pool(world, world.anchor("small", 1), 5)
+    assert world.decisions == 1
+
+
+@pytest.mark.long
+def test_a_home_node_holds_a_replica_back_for_one_pool_at_most():
+    world = SuccessionWorld()
+    awaits_a_pool(world, queued(world), POOL_MAX_S + 5)
+    assert world.decisions == 1
 
 
 def test_only_a_home_node_asks_for_a_pool_and_hands_out_its_places():

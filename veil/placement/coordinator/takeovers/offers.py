@@ -10,13 +10,14 @@ from dataclasses import dataclass
 from veil import metrics
 from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf
+from veil.placement.coordinator.conditions import Conditions
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.proofs import TakeoverProof
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.takeovers.places import KnownPlaces
 from veil.placement.effects import Effects, KeepTakeover, Send
 from veil.placement.local import Local
-from veil.placement.log.takeovers import are_allowed, can_take_over, read_takeover, transcript_of
+from veil.placement.log.takeovers import POOL_MAX_S, are_allowed, can_take_over, read_takeover, transcript_of
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, eligible
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
@@ -54,12 +55,15 @@ class _Sent:
 class TakeoverOffers:
     """Runs the takeovers of one coordinator. ``waiting`` returns the replicas of a workload that may be given a node now."""
 
-    def __init__(self, local: Local, shards: Shards, waiting: Callable[[Anchored], list[ReplicaKey]]) -> None:
+    def __init__(
+        self, local: Local, shards: Shards, conditions: Conditions, waiting: Callable[[Anchored], list[ReplicaKey]]
+    ) -> None:
         self.local = local
         self.places = KnownPlaces(local)
         self.awaiting: set[ReplicaKey] = set()
         """The replicas that need no round, because a place is about to fall vacant."""
         self._shards = shards
+        self._conditions = conditions
         self._waiting = waiting
         self._sent: dict[RoundId, _Sent] = {}
         self._outgrown: dict[ObjectId, int] = {}
@@ -103,7 +107,9 @@ class TakeoverOffers:
                 self.places.use(heir, place)
         for places in by_node.values():
             self._begin(found, epoch, dict(sorted(places.items())))
-        self.awaiting.update(waiting[: self.places.awaited(heir, len(waiting))])
+        self.awaiting.update(waiting[: self.places.ending(heir)])
+        if self.places.awaits_pool(heir):  # only what queued anyway, and once: no home node holds a replica back for good
+            self.awaiting.update(key for key in waiting if self._conditions.queued_for_s(key) < POOL_MAX_S)
 
     def _begin(self, found: Anchored, epoch: KeyEpoch, places: dict[int, Bound]) -> None:
         settings = self.local.settings
@@ -134,7 +140,7 @@ class TakeoverOffers:
 
     def on_decline(self, signer: PeerId, decline: Decline) -> None:
         sent = self._answered(signer, decline.round, "Declined")
-        if sent is not None and decline.reason == reasons.CAPACITY_SHORT:
+        if sent is not None and decline.reason == reasons.OUTGROWN:
             self._outgrown[ObjectId(sent.open.object_id)] = sent.open.generation
             if len(self._outgrown) > ROUNDS_HELD_MAX:
                 del self._outgrown[next(iter(self._outgrown))]

@@ -103,10 +103,13 @@ class KnownPlaces:
     def vacant(self, heir: ObjectId) -> list[Bound]:
         return [place for place, _ in self._left[heir].vacant.values()]
 
-    def awaited(self, heir: ObjectId, waiting: int) -> int:
-        """Returns how many of so many waiting replicas are about to get a place."""
-        left, since_s = self._left[heir], self.local.now() - AWAITED_RENEWALS * self.local.settings.renew_s
-        return waiting if self.local.now() < left.pool_until_s else sum(at_s > since_s for at_s in left.ending.values())
+    def ending(self, heir: ObjectId) -> int:
+        """Returns how many places are about to fall vacant."""
+        since_s = self.local.now() - AWAITED_RENEWALS * self.local.settings.renew_s
+        return sum(at_s > since_s for at_s in self._left[heir].ending.values())
+
+    def awaits_pool(self, heir: ObjectId) -> bool:
+        return self.local.now() < self._left[heir].pool_until_s
 
     def use(self, heir: ObjectId, place: Bound) -> None:
         del self._left[heir].vacant[hash_of(place.leaf)]
