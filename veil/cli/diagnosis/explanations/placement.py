@@ -146,6 +146,7 @@ DECLINED: dict[str, tuple[Cause, str, str]] = {
         "Bring committee members back. " + _DOCTOR,
     ),
     "AlreadyBound": (Cause.DECLINED, "The chosen node already has this replica.", WAIT),
+    "Outgrown": (Cause.DECLINED, "The replica is larger than the place that it was to take over.", WAIT),
     "Stale": (Cause.DECLINED, "The facts on which the round was opened have changed.", WAIT),
     "Released": (Cause.ENDING, "The node that had the replica has given it up.", WAIT),
 }
