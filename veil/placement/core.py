@@ -78,7 +78,7 @@ class Core:
             local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen, held_before=self.holders.held_before
         )
         self.relays = Relays(local, self.member)
-        self.admissions = Admissions(local)
+        self.admissions = Admissions(local, self.member.evaluation_s)
         self.trials = TrialAnswers(local, reports)
         self.leases = LeaseTable(local)
         self.countersigner = Countersigner(local, journal.signed, self.leases)

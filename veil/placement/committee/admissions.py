@@ -2,13 +2,15 @@
 
 All members hear the same queues and follow the same rule, and a coordinator needs as many admissions as it takes members to
 decrypt. So no single member can hold a round back, change the order or flood the committee. The measure is how long rounds stay
-undecided, which is the pace of the slowest member.
+undecided, which is the pace of the slowest member. A round that fails ends early, so a member never counts on a faster pace
+than that of its own evaluator.
 
 A coordinator's word is not checked. A round that it does not have, or keeps open, counts only for a while, and one that it opens
 out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`). Organisations take turns, so
 more nodes give a liar no more of that.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from statistics import median_high
 
@@ -46,8 +48,9 @@ class _Queue:
 class Admissions:
     """Answers RoundQueue messages."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, evaluation_s: Callable[[], float]) -> None:
         self.local = local
+        self._evaluation_s = evaluation_s
         self._queues: dict[PeerId, _Queue] = {}
         self._turns: Turns[PeerId] = Turns()
         self._organisations: Turns[Address] = Turns()
@@ -113,12 +116,14 @@ class Admissions:
         if took_s > in_time_s:
             self._at_once = max(1, self._at_once - 1)
         elif self._load() >= self._at_once and took_s * (self._at_once + 1) <= in_time_s * self._at_once:
-            self._at_once = min(self._at_once + 1, self._at_once_max())
+            self._at_once += 1
+        self._at_once = min(self._at_once, self._at_once_max(in_time_s))
 
-    def _at_once_max(self) -> int:
+    def _at_once_max(self, in_time_s: float) -> int:
         epoch = self.local.epoch.key_epoch if self.local.epoch is not None else None
         quorums = len(epoch.committee) // (epoch.threshold + 1) if epoch is not None else 1
-        return ROUNDS_PER_QUORUM_MAX * max(1, quorums)
+        each_s = max(self._evaluation_s(), in_time_s / ROUNDS_PER_QUORUM_MAX)
+        return max(1, int(in_time_s / each_s)) * max(1, quorums)
 
     def _admit(self) -> set[PeerId]:
         """Admits the coordinators whose turn it is, and returns them."""
@@ -154,7 +159,7 @@ class Admissions:
         others = {one.organisation: one.took_s for one in self._queues.values() if one.took_s is not None}
         others.pop(queue.organisation, None)
         usual_s = median_high(others.values()) if others else settings.release_s
-        return settings.commit_s + min(settings.release_s, OVERDUE_FACTOR * usual_s)
+        return settings.commit_s + min(settings.release_s, OVERDUE_FACTOR * max(usual_s, self._evaluation_s()))
 
     def _answers(self, peers: set[PeerId]) -> Effects:
         order, effects = self._order() if peers else [], Effects()

@@ -40,6 +40,8 @@ class EvaluationQueue:
         self._begun_s = 0.0
         self._took_s: dict[str, float] = {}
         """How long an evaluation took of late, by circuit."""
+        self.usual_s = 0.0
+        """The same for the circuit that ran last."""
         self._turns: Turns[PeerId] = Turns()
 
     def take(self, due: Due, *, whatever: bool = False) -> bool:
@@ -87,7 +89,7 @@ class EvaluationQueue:
         if self._running is None or self._running.evaluate.round != round:
             return
         circuit, took_s = self._running.evaluate.circuit, self.local.now() - self._begun_s
-        self._took_s[circuit] = (self._took_s.get(circuit, took_s) + took_s) / 2
+        self.usual_s = self._took_s[circuit] = (self._took_s.get(circuit, took_s) + took_s) / 2
         self._running = None
 
     @property

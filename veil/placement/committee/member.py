@@ -242,6 +242,10 @@ class CommitteeMember:
         """Returns how long the present evaluation has run; 0 if none does."""
         return self._evaluations.running_s
 
+    def evaluation_s(self) -> float:
+        """Returns how long an evaluation took of late; 0 before the first."""
+        return self._evaluations.usual_s
+
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Takes a demand that was fetched; ``content`` is None when no node had it."""
         if content is None:

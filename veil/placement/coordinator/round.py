@@ -118,6 +118,8 @@ class Round:
         self._signed_request: Signed | None = None
         self._inquire_s = float("inf")
         """Says when the members that have answered are asked to try the others themselves."""
+        self._inquiry_s = 0.0
+        """Says how much longer the round waits once they are: an evaluation that queued has left too little of its time."""
         self._statements: dict[Silent, dict[PeerId, Signed]] = {}
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
@@ -358,6 +360,7 @@ class Round:
         quorum, self._inquire_s = self._quorum, float("inf")
         if self._signed_request is None or not quorum.missing or quorum.may_enlarge or not self._could_be_checked():
             return []
+        self._inquiry_s = self.local.settings.silence_s + self.local.settings.commit_s
         unanswered = UnansweredRequest(request=self._signed_request, members=tuple(sorted(quorum.missing)))
         return [self.local.send(self._peer(member), unanswered) for member in quorum.agreeing]
 
@@ -385,7 +388,7 @@ class Round:
                 return self._ask(evaluation)
         if quorum.enough and not self._could_be_checked():
             return self._open_result()
-        if quorum.enough and quorum.missing and self.local.now() < self._release_until_s:
+        if quorum.enough and quorum.missing and self.local.now() < self._release_until_s + self._inquiry_s:
             return []
         return self._give_up(self._finding or self._unanswered())
 

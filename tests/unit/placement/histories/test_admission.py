@@ -130,10 +130,12 @@ def never_answers(node):
 
 
 @pytest.mark.long
-def test_rounds_wait_out_a_silent_member_side_by_side(monkeypatch):
-    world = burst(monkeypatch, 2.0, workloads=60, customise=never_answers)
-    world.run_for(90)
-    assert world.lately(2.0) >= 0.75, f"seed {SEED}"
+@pytest.mark.parametrize("evaluation_s", [2.0, 4.0, 12.0])
+def test_rounds_wait_out_a_silent_member_side_by_side(monkeypatch, evaluation_s):
+    world = burst(monkeypatch, evaluation_s, workloads=70, customise=never_answers)
+    world.run_for(130)
+    assert world.lately(evaluation_s, 90) >= 0.9, f"seed {SEED}"
+    assert world.refused == 0, f"seed {SEED}"
 
 
 @pytest.mark.long
