@@ -56,6 +56,24 @@ def test_an_answer_to_the_roll_call_costs_the_same_among_many_nodes_and_replicas
     assert lines(MANY) == lines(FEW)
 
 
+def test_a_coordinators_tick_costs_the_same_beside_many_replicas_that_run_or_have_gone():
+    def lines(count):
+        table, peers = table_among(count)
+        core = Core(table.local(table.coordinator), MemoryJournal(), table.capacity(), Reports(), MemoryPads())
+        core.look_again(view_changed=True)
+        table.clock.time_s += 2 * core.local.settings.lease_s
+        for generation in (2, 1):
+            core.coordinator.set_wanted(
+                [WantedReplica(table.workload.id, generation, one, "team", "web") for one in range(count)]
+            )
+        for number, peer in enumerate(peers):
+            core.leases.begin(bound_to(table, peer, number))
+        core.coordinator.tick()
+        return lines_of(core.coordinator.tick)
+
+    assert lines(MANY) == lines(FEW)
+
+
 def test_a_member_judges_only_the_proofs_of_the_replicas_that_it_is_asked_about():
     def lines(count):
         table, peers = table_among(count)

@@ -5,8 +5,9 @@ jitter. What can change the outcome (another set of nodes, a new demand or epoch
 news of room, as far as the replica has credit (:mod:`veil.placement.coordinator.waiting.credit`).
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import count
 
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.coordinator.waiting.credit import Credit
@@ -44,6 +45,8 @@ class BacklogEntry:
 
     The replica that is due longest comes first, so an attempt that goes on at once keeps its place.
     """
+    serial: int = 0
+    """Orders the replicas that are due at the same moment."""
     attempts: int = 0
     decisions: int = 0
     """How many decisions the present attempt has taken since it last placed a replica."""
@@ -77,6 +80,9 @@ class Backlog:
         self.local = local
         self._entries: dict[ReplicaKey, BacklogEntry] = {}
         self._of_template: dict[tuple[ObjectId, Generation], list[BacklogEntry]] = {}
+        self._unheld: dict[ReplicaKey, BacklogEntry] = {}
+        """The entries that may lack a holder. Only these cost a tick anything."""
+        self._serials = count()
         self._news_s = float("-inf")
         """When news of room last came."""
 
@@ -92,19 +98,33 @@ class Backlog:
         gone = set(self._entries) - set(named)
         for key in gone:
             del self._entries[key]
+            self._unheld.pop(key, None)
         now, self._of_template = self.local.now(), {}
         for key, one in named.items():
-            entry = self._entries[key] = self._entries.get(key) or BacklogEntry(one, now, now)
+            if (entry := self._entries.get(key)) is None:
+                entry = self._entries[key] = self._unheld[key] = BacklogEntry(one, now, now, next(self._serials))
             entry.wanted = one
             self._of_template.setdefault((key.object_id, key.generation), []).append(entry)
         return gone
 
-    def due(self, waits: Callable[[ReplicaKey], bool] = lambda key: True) -> list[list[BacklogEntry]]:
+    def lost_holder(self, key: ReplicaKey) -> None:
+        """Notes that the replica's lease has ended, or that its holder wants to be rid of it."""
+        if key in self._entries:
+            self._unheld[key] = self._entries[key]
+
+    def unheld(self) -> list[BacklogEntry]:
+        """Returns the entries that had no holder at the last call of :meth:`due`, or have lost it since."""
+        return list(self._unheld.values())
+
+    def due(
+        self, is_unheld: Callable[[ReplicaKey], bool] = lambda key: True, under_way: Container[ReplicaKey] = ()
+    ) -> list[list[BacklogEntry]]:
         """Returns entries that wait and may be tried now, longest due first, those together that one round can place."""
         now = self.local.now()
         groups: dict[object, list[BacklogEntry]] = {}
-        due = [entry for key, entry in self._entries.items() if entry.due_s <= now and waits(key)]
-        for entry in sorted(due, key=lambda entry: entry.due_s):
+        self._unheld = {key: entry for key, entry in self._unheld.items() if is_unheld(key)}
+        due = [entry for key, entry in self._unheld.items() if entry.due_s <= now and key not in under_way]
+        for entry in sorted(due, key=lambda entry: (entry.due_s, entry.serial)):
             key = entry.wanted.key
             left_out = frozenset((peer, why.round) for peer, why in entry.left_out.items())
             attempt = (entry.optimistic, entry.relaxed, entry.progress)

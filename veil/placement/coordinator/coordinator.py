@@ -79,6 +79,7 @@ class Coordinator:
         self.shards = Shards(local)
         leases.knows_for = self.shards.knows_for
         self.backlog = Backlog(local)
+        leases.on_unheld = self.backlog.lost_holder
         self.pace = RoundPace(local)
         self.queue = CommitteeQueue(local)
         self.notes = Notes()
@@ -148,7 +149,7 @@ class Coordinator:
             effects += self._landed(shard, appends.settle())
         for shard in self._unappended.overdue():
             self._add_signed(shard)
-        for entry in self.backlog.entries():
+        for entry in self.backlog.unheld():
             if entry.setting is not None:
                 self.backlog.reconsider(entry, self._setting(entry.wanted.key))
         return effects + self.tick()
@@ -304,8 +305,7 @@ class Coordinator:
         effects = self.takeovers.tick()
         if self.queue.is_waiting:
             return effects + self.queue.tell(self._undecided(), None)
-        under_way = self._under_way() | self.takeovers.awaiting
-        due = self.backlog.due(lambda key: key not in under_way and self._is_unheld(key))
+        due = self.backlog.due(self._is_unheld, self._under_way() | self.takeovers.awaiting)
         waiting: list[list[BacklogEntry]] = []
         due.sort(key=lambda group: group[0].wanted.object_id not in self._pools)  # others of its namespace wait for a pool
         for group in self._turns.order(due, lambda group: group[0].wanted.object_id[:16]):

@@ -58,8 +58,10 @@ class LeaseTable:
         self._leases: dict[ReplicaKey, Lease] = {}
         self._earlier: dict[ReplicaKey, dict[PeerId, Lease]] = {}
         """Holders of earlier appends that have not said yet that they have stopped."""
-        self._retired: dict[ReplicaKey, bool] = {}
-        """Replicas that are not wanted any more, and whether they have gone."""
+        self._retired: set[ReplicaKey] = set()
+        """Replicas that are no longer wanted."""
+        self._retiring: dict[ReplicaKey, None] = {}
+        """Those of them that have not gone yet."""
         self.given_up: dict[ReplicaKey, Digest] = {}
         """The leaves of the last holders that have fallen silent. They may run on: only an append tells them that others have the
         replicas."""
@@ -73,6 +75,8 @@ class LeaseTable:
         """How many renewals have only made a lease last longer."""
         self.knows_for: Callable[[Shard, PeerId], bool] = lambda shard, peer: False
         """True if this node, which does not act, can inform one that acts and has only just begun (:class:`Shards`)."""
+        self.on_unheld: Callable[[ReplicaKey], None] = lambda key: None
+        """Called when a lease ends, or its holder wants to be rid of the replica."""
 
     def get(self, key: ReplicaKey) -> Lease | None:
         return self._leases.get(key)
@@ -122,6 +126,8 @@ class LeaseTable:
         if before is not None and before.renewed and before.peer != lease.peer:
             self._earlier.setdefault(key, {})[before.peer] = before
         self._forget_earlier(key, lease.peer)
+        if lease.moving:
+            self.on_unheld(key)
 
     def _forget_earlier(self, key: ReplicaKey, peer: PeerId) -> None:
         others = self._earlier.get(key, {})
@@ -132,6 +138,7 @@ class LeaseTable:
     def _drop(self, key: ReplicaKey) -> bool:
         """Ends a lease; True if no node holds the replica any more. An earlier holder that is still there has it again."""
         del self._leases[key]
+        self.on_unheld(key)
         self._forget_signed(key)
         others = self._earlier.get(key)
         if not others:
@@ -228,11 +235,13 @@ class LeaseTable:
 
         Also where it had gone before: another coordinator's late word can bring the object back, which ends with the next Gone.
         """
-        self._retired[key] = False
+        self._retired.add(key)
+        self._retiring[key] = None
         self.given_up.pop(key, None)
 
     def want(self, key: ReplicaKey) -> None:
-        self._retired.pop(key, None)
+        self._retired.discard(key)
+        self._retiring.pop(key, None)
 
     def is_retired(self, key: ReplicaKey) -> bool:
         """True if the replica is no longer wanted: its renewals are not shown, or its Instance object would come back."""
@@ -240,11 +249,11 @@ class LeaseTable:
 
     def retiring(self) -> list[ReplicaKey]:
         """Returns retired replicas that have not gone yet."""
-        return [key for key, gone in self._retired.items() if not gone]
+        return list(self._retiring)
 
     def has_gone(self, key: ReplicaKey) -> None:
         """Notes that no node holds the retired replica. Should a holder turn up yet, it is told to stop."""
-        self._retired[key] = True
+        self._retiring.pop(key, None)
 
     def staying(self, found: Anchored) -> set[int]:
         """Returns the numbers of the present template's replicas that a node holds and is to keep."""
