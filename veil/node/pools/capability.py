@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from itertools import chain
 
 from veil.errors import VeilError
 from veil.node.instances.replicas import object_of
@@ -16,10 +17,15 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.placement.takeovers import OfferedPlaces
 
-GATHER_S = 0.3
-GATHER_MAX_S = 2.0
-"""A pool is made once no further replica has begun to wait for GATHER_S, and at the latest after GATHER_MAX_S."""
+QUIET_GATHERS = 3
+LOOKS_MAX = 4
+"""A pool is made once no further replica has begun to wait for so many times ``gather_s``, or after so many such looks.
+
+The workloads of one file come in several blocks.
+They are told to wait for it from the start: rounds of their own would queue ahead of the pool's.
+"""
 
 
 class PoolsCapability(Capability):
@@ -78,9 +84,11 @@ class PoolsCapability(Capability):
     async def _make_pools(self) -> None:
         if not self._has_news or not are_allowed(self._state.view):
             return
-        for _ in range(round(GATHER_MAX_S / GATHER_S)):
+        for _ in range(LOOKS_MAX):
             self._has_news = False
-            await asyncio.sleep(GATHER_S)
+            for workload in chain.from_iterable(pools_of(await self._waiting())):
+                self._host.tell(OfferedPlaces(object_id=workload.envelope.object_id, places=()))
+            await asyncio.sleep(QUIET_GATHERS * self._host.settings.gather_s)
             if not self._has_news:
                 break
         for workloads in pools_of(await self._waiting()):

@@ -116,17 +116,21 @@ class Conditions:
         message = message[:REASON_MAX_CHARS]
         return [Show(key, InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s()))]
 
-    def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue) -> Effects:
-        """Shows now and then how many workloads are ahead of each of ``waiting``. A wait of a moment is not worth a message."""
+    def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue, *, at_once: bool) -> Effects:
+        """Shows now and then how many workloads are ahead of each of ``waiting``.
+
+        A wait of a moment is not worth a message. A certain one is shown ``at_once``, so that the workload soon gets a pool.
+        """
         now, settings = self.local.now(), self.local.settings
         if not waiting:
             self._queue_due_s = None
         elif self._queue_due_s is None:
             self._queue_due_s = now + settings.commit_s / 2
-        if self._queue_due_s is None or now < self._queue_due_s:
+        if is_due := self._queue_due_s is not None and now >= self._queue_due_s:
+            self._queue_due_s = now + settings.commit_s / 2
+        elif not at_once:
             return []
-        self._queue_due_s, shows_all = now + settings.commit_s / 2, now >= self._all_due_s
-        if shows_all:
+        if shows_all := is_due and now >= self._all_due_s:
             self._all_due_s = now + QUEUE_SHOWN_LEASES * settings.lease_s
         effects: Effects = []
         for place, keys in enumerate(waiting):

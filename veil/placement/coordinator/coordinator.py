@@ -112,6 +112,8 @@ class Coordinator:
         self._pools = WantedPools(local)
         self._wanted: list[WantedReplica] = []
         """The replicas that have an Instance object."""
+        self._is_queue_stale = False
+        """True if there may be workloads in the queue that are not shown so."""
 
     # what is told
 
@@ -123,6 +125,7 @@ class Coordinator:
         So do those that are ``ending``, whose objects stay until nobody holds them.
         """
         self._wanted, wanted = wanted, [*wanted, *self._pools.wanted()]
+        self._is_queue_stale = True
         for key in self.backlog.set_wanted(wanted):
             self._conditions.forget(key)
             self._forget(key)
@@ -214,7 +217,9 @@ class Coordinator:
         return round.on_silent(signer, said, signed) + self._after(round) + self._open_rounds() if round else []
 
     def on_admission(self, signer: PeerId, answer: RoundAdmission) -> Effects:
+        was_deferred = self.queue.is_deferred
         self.queue.on_admission(signer, answer)
+        self._is_queue_stale |= self.queue.is_deferred and not was_deferred
         return self._open_rounds()
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
@@ -303,9 +308,12 @@ class Coordinator:
     def _open_rounds(self) -> Effects:
         """Opens as many rounds as the committee admits: namespaces in turn, and in each the workload that is due longest."""
         effects = self.takeovers.tick()
-        if self.queue.is_waiting:
+        if self.queue.is_waiting and not self._is_queue_stale:
             return effects + self.queue.tell(self._undecided(), None)
+        self._is_queue_stale = False
         due = self.backlog.due(self._is_unheld, self._under_way() | self.takeovers.awaiting)
+        joining = [group for group in due if self._may_join_pool(group[0])]
+        due = [group for group in due if not self._may_join_pool(group[0])]
         waiting: list[list[BacklogEntry]] = []
         due.sort(key=lambda group: group[0].wanted.object_id not in self._pools)  # others of its namespace wait for a pool
         for group in self._turns.order(due, lambda group: group[0].wanted.object_id[:16]):
@@ -313,7 +321,14 @@ class Coordinator:
             effects += tried or []
             waiting += [group] if tried is None else []
         effects += self.queue.tell(self._undecided(), len(waiting) if self._has_room() else 0)
-        return effects + self._conditions.show_queue([[entry.wanted.key for entry in group] for group in waiting], self.queue)
+        queued = [[entry.wanted.key for entry in group] for group in (*waiting, *joining)]
+        is_certain = self.queue.is_deferred or not self._has_room() or bool(joining)
+        return effects + self._conditions.show_queue(queued, self.queue, at_once=is_certain)
+
+    def _may_join_pool(self, entry: BacklogEntry) -> bool:
+        """True for a moment, if the replica is new and its namespace gathers a pool: the home node has to hear of it first."""
+        of, is_new = entry.wanted.object_id, self.local.now() < entry.since_s + self.local.settings.offer_s / 2
+        return is_new and of[:16] in self.takeovers.pooling and of not in self._pools
 
     def _undecided(self) -> list[RoundId]:
         return [round.id for round in self._rounds.values() if round.undecided]

@@ -7,7 +7,10 @@ import pytest
 from tests.unit.placement.simulator.nodes import NODE, SMALL
 from tests.unit.placement.takeovers.succession import HOME, ROOMY, SuccessionWorld
 from veil.placement.log.takeovers import POOL_MAX_S
+from veil.placement.reasons import IN_QUEUE
+from veil.placement.rules import ranking
 from veil.rollout.strategy import Strategy, StrategyType
+from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import ContentKeyShare, Decline
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
@@ -178,6 +181,28 @@ def test_a_workload_waits_for_a_pool_only_while_its_home_node_says_so():
     awaits_a_pool(world, heir := queued(world), 2 * world.settings.offer_s)
     assert world.decisions == 0
     assert world.settle(heir) < world.settings.offer_s + 5
+
+
+@pytest.mark.parametrize(("namespace", "decisions"), [("team", 0), ("other", 1)])
+def test_a_new_workload_gets_a_moment_to_join_the_pool_of_its_namespace(monkeypatch, namespace, decisions):
+    monkeypatch.setattr(ranking, "order", lambda shard, term, members, seed: tuple(sorted(members)))
+    world = SuccessionWorld()
+    first, late = queued(world), world.anchor("late", 1, namespace=namespace)
+    tell(world, first, OfferedPlaces(object_id=first.id, places=()))
+    world.pass_s(0.45 * world.settings.offer_s)
+    assert world.decisions == decisions
+    awaits_a_pool(world, first, world.settings.offer_s)
+    assert (len(world.places(late)), world.places(first)) == (1, {})
+
+
+def test_a_workload_is_shown_to_queue_as_soon_as_the_members_defer_it():
+    world = SuccessionWorld()
+    for node in world.nodes:
+        node.core.admissions._at_once = 0
+    shown = world.coordinator_of(world.anchor("small", 1)).reports.shown
+    world.until(lambda: world.heard(RoundAdmission), 5)
+    world.pass_s(world.settings.commit_s / 4)
+    assert [status.message for status, _ in shown.values()] == [f"{IN_QUEUE}: it is next"]
 
 
 def test_a_home_node_cannot_hold_back_a_replica_that_does_not_queue():

@@ -62,6 +62,8 @@ class TakeoverOffers:
         self.places = KnownPlaces(local)
         self.awaiting: set[ReplicaKey] = set()
         """The replicas that need no round, because a place is about to fall vacant."""
+        self.pooling: set[bytes] = set()
+        """The namespaces in which a workload waits for a pool."""
         self._shards = shards
         self._conditions = conditions
         self._waiting = waiting
@@ -76,7 +78,7 @@ class TakeoverOffers:
 
     def tick(self) -> Effects:
         """Ends the takeovers that got no answer, makes new ones, and sends those that are due."""
-        now, parts, self.awaiting = self.local.now(), self.local.epoch, set()
+        now, parts, self.awaiting, self.pooling = self.local.now(), self.local.epoch, set(), set()
         self._sent = {round: sent for round, sent in self._sent.items() if now < sent.until_s}
         for heir in self.places.heirs():
             found = anchored(self.local.view, heir)
@@ -109,7 +111,9 @@ class TakeoverOffers:
             self._begin(found, epoch, dict(sorted(places.items())))
         self.awaiting.update(waiting[: self.places.ending(heir)])
         if self.places.awaits_pool(heir):  # only what queued anyway, and once: no home node holds a replica back for good
-            self.awaiting.update(key for key in waiting if self._conditions.queued_for_s(key) < POOL_MAX_S)
+            queued = [key for key in waiting if self._conditions.queued_for_s(key) < POOL_MAX_S]
+            self.awaiting.update(queued)
+            self.pooling.update(key.object_id[:16] for key in queued)
 
     def _begin(self, found: Anchored, epoch: KeyEpoch, places: dict[int, Bound]) -> None:
         settings = self.local.settings

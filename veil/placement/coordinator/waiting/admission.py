@@ -30,6 +30,11 @@ class CommitteeQueue:
         return self._are_enough([peer for peer, answer in self._answers.items() if answer.admitted])
 
     @property
+    def is_deferred(self) -> bool:
+        """True if the members have answered that other rounds come first."""
+        return self._are_enough([peer for peer, answer in self._answers.items() if not answer.admitted])
+
+    @property
     def is_unanswered(self) -> bool:
         """True if too few members have answered for as long as a round may take."""
         is_long = self._first is not None and self.local.now() > self._asked_s + self.local.settings.release_s
