@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
+from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import PERIOD_S, SERVICES
 from veil.placement.letters import PADDED
 
@@ -38,16 +39,17 @@ async def _cluster(nodes: int) -> AsyncIterator[MadeUpCluster]:
 async def write_costs(objects: int, *, nodes: int = 3, writes: int = 21, meter: Meter = time.process_time) -> dict[str, float]:
     """Returns the median cost of one write of each kind, from its block until the node has done all that follows from it.
 
-    Half of the ``objects`` before it are Workloads without replicas, and half are ConfigMaps.
+    The ``objects`` before it are ConfigMaps, Workloads without replicas and their Services, in equal parts and in one namespace.
     """
     async with _cluster(nodes) as cluster:
-        kinds = {"ConfigMap": cluster.config_map, "Workload": cluster.workload}
-        cluster.write(*(make(f"{kind.lower()}-{at}") for kind, make in kinds.items() for at in range(objects // 2)))
+        kinds = {"ConfigMap": cluster.config_map, "Workload": cluster.workload, "Service": cluster.service}
+        cluster.write(*(make(f"old-{at}") for make in kinds.values() for at in range(objects // len(kinds))))
         await asyncio.sleep(SETTLE_S)
         costs: dict[str, list[float]] = {kind: [] for kind in kinds}
         for at in range(writes):
+            await asyncio.sleep(LISTED_S)  # so that each Service's write has the names read again
             for kind, make in kinds.items():
-                change, began = make(name := f"new-{kind.lower()}-{at}"), meter()
+                change, began = make(name := f"new-{at}"), meter()
                 cluster.write(change)
                 await asyncio.sleep(SETTLE_S)
                 costs[kind].append(meter() - began)

@@ -170,6 +170,10 @@ class ObjectStore:
             self._orders[kind] = sorted(objects)
         return [*map(objects.__getitem__, self._orders[kind])]
 
+    def namespaces(self, kind: str) -> builtins.list[str]:
+        """Returns the namespaces that have objects of ``kind``."""
+        return [str(namespace) for namespace, _ in self.grouped(kind, _namespace_of).samples()]
+
     def grouped(self, kind: str, group_of: GroupOf) -> Groups:
         """Returns the objects of ``kind`` in groups. The store keeps them for good, so ``group_of`` is a module's function."""
         groups = self._groups.setdefault(kind, {})

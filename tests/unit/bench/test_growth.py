@@ -21,7 +21,8 @@ def home_lines(nodes: int, replicas: int) -> dict[str, float]:
 
 def test_a_write_costs_the_same_among_many_objects() -> None:
     few, many = write_lines(10), write_lines(300)
-    assert all(many[kind] < 1.2 * few[kind] for kind in few), (few, many)
+    assert all(many[kind] < 1.2 * few[kind] for kind in ("ConfigMap", "Workload")), (few, many)
+    assert many["Service"] - few["Service"] < 100 * 100, "each of 100 names is only handed to the carrier again"
 
 
 def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
@@ -44,5 +45,5 @@ def test_a_renewal_costs_the_same_among_many_nodes() -> None:
 def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]) -> None:
     growth.main(["--short", "--json"])
     found = json.loads(capsys.readouterr().out)
-    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload"}] * 3
+    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 3
     assert all(found["home_cores"][state]["all"] > 0 for state in ("steady", "changing"))

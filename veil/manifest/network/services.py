@@ -7,7 +7,7 @@ selects, as in Kubernetes; one that is called as a workload takes its place. One
 """
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes.deployments import deployment_of
@@ -15,6 +15,9 @@ from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.sidecars import lasting
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.network_policies import Protocol
+
+K = TypeVar("K")
+V = TypeVar("V")
 
 UNLISTED, OPEN = "unlistedPorts", "Open"
 """A Namespace's spec has this field and value from the start if this release made it."""
@@ -51,17 +54,83 @@ class Listed(NamedTuple):
     """A Service selects these workloads, also those without its ports."""
 
 
+PodLabel = tuple[str, str]
+
+
+class NameTable:
+    """Holds the ``names`` of one namespace. A change costs as much as the names that it concerns."""
+
+    def __init__(self) -> None:
+        self.names: dict[str, Listed] = {}
+        self.workloads: dict[str, Obj] = {}
+        self.services: dict[str, Obj] = {}
+        self._having = _LabelIndex()
+        """The workloads by their pods' labels."""
+        self._unindexed: set[str] = set()
+        """The workloads that are not in that index yet, because no Service has needed it."""
+        self._selecting = _LabelIndex()
+        """The Services, each by the one label of its selector that the fewest others have there."""
+
+    def update(self, workloads: Mapping[str, Obj | None], services: Mapping[str, Obj | None]) -> set[str]:
+        """Takes changed objects by name, with None for deleted ones. Returns the names that may have changed."""
+        for name, service in services.items():
+            _put(self.services, name, service)
+            selector = _text_labels(((service or {}).get("spec") or {}).get("selector") or {})
+            self._selecting.put(name, sorted(selector, key=lambda label: len(self._selecting.of(label)))[:1])
+        for name, workload in workloads.items():
+            _put(self.workloads, name, None if template_of(workload or {}).get("hostNetwork") else workload)
+        self._unindexed.update(workloads)
+        concerned = {*workloads, *services}
+        for name in [*self._unindexed] if self.services else [name for name in workloads if name not in self.workloads]:
+            labels = _text_labels(labels_of(self.workloads[name])) if name in self.workloads else []
+            concerned.update(*map(self._selecting.of, (*self._having.put(name, labels), *labels)))
+            self._unindexed.remove(name)
+        for name in concerned:
+            _put(self.names, name, self._listed(name))
+        return concerned
+
+    def _listed(self, name: str) -> Listed | None:
+        if (service := self.services.get(name)) is not None:
+            one = _selected(service, self.workloads, self._having)
+            if one.ports or one.udp_ports or not (service.get("spec") or {}).get("ports"):
+                return one
+        workload = self.workloads.get(name)
+        return _own(name, workload) if workload is not None and _is_reached(workload) else None
+
+
+class _LabelIndex:
+    """Finds the names that have a label."""
+
+    def __init__(self) -> None:
+        self._labels: dict[str, list[PodLabel]] = {}
+        self._names: dict[PodLabel, set[str]] = {}
+
+    def of(self, label: PodLabel) -> set[str]:
+        return self._names.get(label, set())
+
+    def put(self, name: str, labels: list[PodLabel]) -> list[PodLabel]:
+        """Replaces a name's labels, and returns those that it had."""
+        for label in (before := self._labels.get(name, [])):
+            self._names[label].remove(name)
+            _put(self._names, label, self._names[label] or None)
+        for label in labels:
+            self._names.setdefault(label, set()).add(name)
+        _put(self._labels, name, labels or None)
+        return before
+
+
+def _put(table: dict[K, V], key: K, value: V | None) -> None:
+    if value is None:
+        table.pop(key, None)
+    else:
+        table[key] = value
+
+
 def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
     """Returns all names of one namespace, in their order."""
-    known = {str(one["metadata"]["name"]): one for one in workloads if not template_of(one).get("hostNetwork")}
-    found = {name: _own(name, one) for name, one in known.items() if _is_reached(one)}
-    having: dict[tuple[str, str], set[str]] = {}
-    for service in services:
-        having = having or _by_label(known)
-        one = _selected(service, known, having)
-        if one.ports or one.udp_ports or not (service.get("spec") or {}).get("ports"):
-            found[one.name] = one
-    return [found[name] for name in sorted(found)]
+    table = NameTable()
+    table.update(*({str(one["metadata"]["name"]): one for one in objects} for objects in (workloads, services)))
+    return [table.names[name] for name in sorted(table.names)]
 
 
 def node_ports_of(service: Obj) -> tuple[tuple[int, int], ...]:
@@ -93,20 +162,15 @@ def _called(workload: Obj) -> tuple[PortCalled, ...]:
     )
 
 
-def _by_label(workloads: Mapping[str, Obj]) -> dict[tuple[str, str], set[str]]:
-    """Returns the workloads whose pods have each label. Writers choose what a template holds, and only texts are labels."""
-    having: dict[tuple[str, str], set[str]] = {}
-    for name, workload in workloads.items():
-        for key, value in labels_of(workload).items():
-            if isinstance(value, str):
-                having.setdefault((key, value), set()).add(name)
-    return having
+def _text_labels(labels: Mapping[str, object]) -> list[PodLabel]:
+    """Writers choose what a template holds, and only texts are labels."""
+    return [(key, value) for key, value in labels.items() if isinstance(value, str)]
 
 
-def _selected(service: Obj, workloads: Mapping[str, Obj], having: Mapping[tuple[str, str], set[str]]) -> Listed:
+def _selected(service: Obj, workloads: Mapping[str, Obj], having: _LabelIndex) -> Listed:
     spec = service.get("spec") or {}
     selector, given = spec.get("selector") or {}, spec.get("ports") or ()
-    each = sorted((having.get(label, set()) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
+    each = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
     selected = sorted(set.intersection(*each)) if each else []
     called = [PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in given if port.get("name")]
     wanted = {protocol: [port for port in given if port.get("protocol", "TCP") == protocol] for protocol in _PROTOCOLS}

@@ -4,12 +4,14 @@ Every node with an Instance of the namespace asks every few seconds, and nearly 
 """
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection
 from dataclasses import dataclass, field
+
+from msgspec import structs
 
 from veil.manifest.network.network_policies import read_policies
 from veil.manifest.network.service_faults import ServiceFault, fault_of
-from veil.manifest.network.services import Listed, listed, opens_unlisted
+from veil.manifest.network.services import Listed, NameTable, opens_unlisted
 from veil.node.instances.replicas import object_of
 from veil.node.instances.reports import InstanceReports
 from veil.store.objects import ObjectStore, WatchEvent
@@ -35,35 +37,47 @@ LISTED_S = 2.0
 """How old the list of names may be that a home node gives; who is ready is always of now."""
 
 
-@dataclass(frozen=True, slots=True)
-class NamespaceNames:
-    """Holds what there is in a namespace, by its objects."""
-
-    name: str = ""
-    services: Mapping[str, Listed] = field(default_factory=dict)
-    faults: Mapping[str, ServiceFault | None] = field(default_factory=dict)
-    """Of Services."""
-    policies: NamespacePolicies | None = None
-
-
 @dataclass(slots=True)
 class _Known:
     """Holds what was worked out of one namespace, and what has changed since."""
 
-    written: NamespaceNames = field(default_factory=NamespaceNames)
+    name: str = ""
+    table: NameTable = field(default_factory=NameTable)
+    policies: NamespacePolicies | None = None
     read_s: float = -math.inf
-    is_outdated: bool = True
+    written: set[tuple[str, str]] | None = None
+    """Kind and name of the objects that were written since; None if all have to be read."""
+    has_moved: bool = False
+    """True if something else was said of a replica since."""
     policy_ids: list[ObjectId] = field(default_factory=list)
     """The NetworkPolicies that the chain had then."""
-    reported: set[str] = field(default_factory=set)
-    """The names behind which something else was said of a replica since ``answer`` was made."""
-    names_of: dict[ObjectId, list[str]] = field(default_factory=dict)
-    """The names in ``answer`` that lead to each workload."""
+    unanswered: set[str] = field(default_factory=set)
+    """The names that have changed, or whose replicas have, since ``answer`` was made."""
+    unshown: set[str] = field(default_factory=set)
+    """The same since :meth:`KnownNames.take_changed` was called."""
+    behind: dict[str, list[ObjectId]] = field(default_factory=dict)
+    names_of: dict[ObjectId, set[str]] = field(default_factory=dict)
+    """The workloads behind each name, and the names that lead to each workload."""
     services: dict[str, tuple[NamedService, bytes]] = field(default_factory=dict)
     """What ``answer`` was made of, also encoded."""
     answer: PreparedAnswer | None = None
     recent: RecentContents = field(default_factory=RecentContents)
     """The shared answers that other nodes were given."""
+
+    def changed(self, names: Collection[str]) -> None:
+        self.unanswered.update(names)
+        self.unshown.update(names)
+
+    def follow(self, name: str) -> None:
+        """Notes which workloads the name leads to now."""
+        for of in self.behind.pop(name, ()):
+            self.names_of[of].remove(name)
+            if not self.names_of[of]:
+                del self.names_of[of]
+        if name in self.table.names:
+            self.behind[name] = [object_id(self.name, one.workload) for one in self.table.names[name].workloads]
+            for of in self.behind[name]:
+                self.names_of.setdefault(of, set()).add(name)
 
 
 class KnownNames:
@@ -84,15 +98,14 @@ class KnownNames:
         self._ready.pop((of, False), None)
         self._ready.pop((of, True), None)
         if (known := self._known.get(of[:16])) is not None:
-            known.reported.update(known.names_of.get(of, ()))
-            known.is_outdated |= known.written.policies is not None  # they name the nodes of each workload
+            known.changed(known.names_of.get(of, ()))
+            known.has_moved = True
 
     def _stored(self, event: WatchEvent) -> None:
-        after = event.object
-        if not event.is_of_status:
-            namespace = object_id(after["metadata"]["name"], "")[:16] if after["kind"] == "Namespace" else _namespace_of(after)
-            if (known := self._known.get(namespace)) is not None:
-                known.is_outdated = True
+        kind, name = event.object["kind"], event.object["metadata"]["name"]
+        known = self._known.get(object_id(name, "")[:16] if kind == "Namespace" else _namespace_of(event.object))
+        if known is not None and known.written is not None and not event.is_of_status:
+            known.written.add((kind, name))
 
     def forget_all_but(self, home: PeerId) -> None:
         """Forgets the namespaces of which ``home`` is no home node any more."""
@@ -116,21 +129,19 @@ class KnownNames:
 
     def answer(self, namespace: bytes) -> PreparedAnswer:
         """Returns what all who may ask are told; the same object for as long as that stays the same."""
-        written, known = self.written(namespace), self._known[namespace]
-        before = known.services
+        known = self._current(namespace)
+        for name in known.unanswered:
+            before, listed = known.services.get(name), known.table.names.get(name)
+            if listed is not None:
+                known.services[name] = self._service(known.name, listed, before)
+            elif before is not None:
+                del known.services[name]
+            if known.services.get(name) is not before:
+                known.answer = None
+        known.unanswered.clear()
         if known.answer is None:
-            names = [*written.services.values()][:SERVICES_MAX]
-            known.services = {one.name: self._service(written.name, one, before.get(one.name)) for one in names}
-            known.names_of = {}
-            for one in names:
-                for behind in one.workloads:
-                    known.names_of.setdefault(object_id(written.name, behind.workload), []).append(one.name)
-        else:
-            for name in known.reported:
-                if (service := self._service(written.name, written.services[name], before[name])) is not before[name]:
-                    known.services[name], known.answer = service, None
-        known.reported.clear()
-        known.answer = known.answer or PreparedAnswer(known.services.values(), written.policies)
+            services = [*map(known.services.__getitem__, sorted(known.services)[:SERVICES_MAX])]
+            known.answer = PreparedAnswer(services, known.policies)
         return known.answer
 
     def patch(self, namespace: bytes, known: bytes) -> Patch:
@@ -157,37 +168,64 @@ class KnownNames:
         )
         return before if before is not None and before[0] == service else (service, encode(service))
 
-    def written(self, namespace: bytes) -> NamespaceNames:
-        """Returns what the namespace's objects say, as of LISTED_S ago at most."""
+    def find(self, namespace: bytes, name: str) -> Listed | None:
+        """Returns what the name leads to, as of LISTED_S ago at most."""
+        return self._current(namespace).table.names.get(name)
+
+    def fault(self, namespace: bytes, name: str) -> ServiceFault | None:
+        """Returns what is wrong with the Service of that name."""
+        table = (known := self._current(namespace)).table
+        if name not in table.services or name not in table.names:
+            return None
+        is_open = opens_unlisted(self._store.find("Namespace", "", known.name))
+        return fault_of(table.services[name], [table.workloads[of] for of in table.names[name].selected], open_inside=is_open)
+
+    def take_changed(self, namespace: bytes) -> set[str]:
+        """Returns the names of which something may be different since the last call."""
+        known = self._current(namespace)
+        changed, known.unshown = known.unshown, set()
+        return changed
+
+    def _current(self, namespace: bytes) -> _Known:
         known = self._known.get(namespace) or self._known.setdefault(namespace, _Known())
         if self._clock.monotonic_s() - known.read_s >= LISTED_S:
-            policies = self._projection.objects(KINDS["NetworkPolicy"])
-            policy_ids = [row.object_id for row in policies if row.object_id[:16] == namespace and not row.deleting]
-            if (known.is_outdated or policy_ids != known.policy_ids) and (
-                read := self._read(namespace, policy_ids)
-            ) != known.written:
-                known.written, known.answer = read, None
-            known.read_s, known.is_outdated, known.policy_ids = self._clock.monotonic_s(), False, policy_ids
-        return known.written
+            written, known.written = known.written, None  # after an error, all objects are read
+            self._read_names(namespace, known, written)
+            if (policies := self._read_policies(namespace, known, is_written=written != set())) != known.policies:
+                known.policies, known.answer = policies, None
+            known.read_s, known.written, known.has_moved = self._clock.monotonic_s(), set(), False
+        return known
 
-    def _read(self, namespace: bytes, policy_ids: list[ObjectId]) -> NamespaceNames:
+    def _read_names(self, namespace: bytes, known: _Known, written: set[tuple[str, str]] | None) -> None:
+        if written is None or not known.name or ("Namespace", known.name) in written:
+            workloads, services = self._objects("Workload", namespace), self._objects("Service", namespace)
+            known.name = next((str(one["metadata"]["namespace"]) for one in (*workloads.values(), *services.values())), "")
+            known.table = NameTable()
+            concerned = known.table.update(workloads, services).union(known.behind)
+        else:
+            by_kind = (
+                {name: self._store.find(kind, known.name, name) for of, name in written if of == kind}
+                for kind in ("Workload", "Service")
+            )
+            concerned = known.table.update(*by_kind)
+        known.changed(concerned)
+        for name in concerned:
+            known.follow(name)
+
+    def _read_policies(self, namespace: bytes, known: _Known, *, is_written: bool) -> NamespacePolicies | None:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
-        workloads, services, policies = (self._objects(kind, namespace) for kind in ("Workload", "Service", "NetworkPolicy"))
-        name = next((str(one["metadata"]["namespace"]) for one in (*workloads.values(), *services.values())), "")
-        found = {one.name: one for one in listed(workloads.values(), services.values())}
+        name, before, rows = known.name, known.policy_ids, self._projection.objects(KINDS["NetworkPolicy"])
+        known.policy_ids = ids = [row.object_id for row in rows if row.object_id[:16] == namespace and not row.deleting]
+        if not is_written and ids == before:
+            if known.policies is None or not known.has_moved:
+                return known.policies
+            moved = (structs.replace(one, peers=self._runners(name, one.name)) for one in known.policies.workloads)
+            return structs.replace(known.policies, workloads=tuple(moved))
+        policies = self._objects("NetworkPolicy", namespace)
         here = {object_id(one["metadata"]["namespace"], called) for called, one in policies.items()}
-        unread: list[Obj] = [{"metadata": {"name": "", "namespace": name}, "spec": {}} for of in policy_ids if of not in here]
-        is_open = opens_unlisted(self._store.find("Namespace", "", name))
-        return NamespaceNames(
-            name=name,
-            services=found,
-            faults={
-                called: fault_of(one, [workloads[of] for of in found[called].selected], open_inside=is_open)
-                for called, one in services.items()
-                if called in found
-            },
-            policies=read_policies([*policies.values(), *unread], workloads.values(), lambda one: self._runners(name, one)),
-        )
+        unread: list[Obj] = [{"metadata": {"name": "", "namespace": name}, "spec": {}} for of in ids if of not in here]
+        workloads = self._objects("Workload", namespace) if policies or unread else {}
+        return read_policies([*policies.values(), *unread], workloads.values(), lambda one: self._runners(name, one))
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
         """Returns the nodes that hold a workload's replicas, as far as winners have said."""

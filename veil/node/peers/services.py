@@ -51,6 +51,8 @@ NOTHING = PreparedAnswer(None, None).encoded(None)
 PERIOD_S = 5.0
 """As often as winners tell home nodes."""
 
+NAMED_KINDS = ("Service", "Workload")
+
 TRIES_MAX = 30
 """How often home nodes are asked in quick succession for a namespace that is new here."""
 
@@ -111,6 +113,12 @@ class ServiceDirectory:
         """Namespaces of which no home node answers."""
         self._entered_s: dict[tuple[str, str], float] = {}
         """Since when clients from outside are to reach a Service here."""
+        self._due: set[tuple[str, str]] = set()
+        """The Services and Workloads whose conditions may be outdated, by namespace and name."""
+        self._viewpoints: dict[str, tuple[bool, bool]] = {}
+        """Whether this node was a home node of each namespace, and whether that was silent, when conditions were shown."""
+        for kind in NAMED_KINDS:
+            store.subscribe(kind, lambda event: self._due.add(_called(event.object)))
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
         member.mesh.serve(SERVICES, self._serve)
@@ -170,14 +178,16 @@ class ServiceDirectory:
         """Tell users whether names lead anywhere, and at which addresses services are reached from outside: this node's, once all
         their ports are open."""
         now_s = self._clock.monotonic_s()
+        self._due.update(self._entered_s, entered)
+        self._note_changes()
         self._entered_s = {called: self._entered_s.get(called, now_s) for called in entered}
         hosts = [
             {"ip" if host[-1:].isdigit() or ":" in host else "hostname": host}
             for host in self._reachability.published(self._identity.peer_id)
         ]
         taken: dict[int, str] = {}
-        for obj in self._store.list("Service"):
-            called = (obj["metadata"]["namespace"], obj["metadata"]["name"])
+        for obj in self._due_objects("Service"):
+            called = _called(obj)
             own, others = _entrances_of(obj)
             wanted, is_entered = own | others, called in entered
             is_open = is_entered and bool(own) and own <= ports
@@ -192,8 +202,24 @@ class ServiceDirectory:
             if is_entered:
                 taken = dict.fromkeys(wanted, "/".join(called)) | taken
             self._say(obj, status, said)
-        for obj in self._store.list("Workload"):
+        for obj in self._due_objects("Workload"):
             self._say(obj, obj.get("status") or {}, {name_conditions.REACHABLE: self._reached(obj)})
+        self._due.clear()
+
+    def _note_changes(self) -> None:
+        """Makes the objects due whose names have changed, and all of a namespace that this node sees in another way."""
+        before, viewpoints = self._viewpoints, {}
+        for namespace in {namespace for kind in NAMED_KINDS for namespace in self._store.namespaces(kind)}:
+            of = object_id(namespace, "")[:16]
+            is_home = self._identity.peer_id in self._projection.namespace(of).homes
+            viewpoints[namespace] = is_home, not is_home and namespace in self._silent
+            if viewpoints[namespace] != before.get(namespace):
+                self._due.update(_called(obj) for kind in NAMED_KINDS for obj in self._store.list(kind, namespace))
+            self._due.update((namespace, name) for name in (self._names.take_changed(of) if is_home else ()))
+        self._viewpoints = viewpoints
+
+    def _due_objects(self, kind: str) -> list[Obj]:
+        return [obj for called in sorted(self._due) if (obj := self._store.find(kind, *called)) is not None]
 
     def _say(self, obj: Obj, status: Obj, said: Mapping[str, name_conditions.NameCondition | None]) -> None:
         before = obj.get("status") or {}
@@ -204,24 +230,23 @@ class ServiceDirectory:
 
     def _reached(self, obj: Obj) -> name_conditions.NameCondition | None:
         """Whether a Service's or a workload's name leads anywhere; None where it has no name, or this node cannot tell."""
-        namespace, name = str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
+        namespace, name = _called(obj)
         of = object_id(namespace, "")[:16]
         if self._identity.peer_id not in self._projection.namespace(of).homes:
             return name_conditions.of_silence(namespace) if namespace in self._silent else None
-        written = self._names.written(of)
-        if (found := written.services.get(name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
+        if (found := self._names.find(of, name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
             return None
         ready = sum(len(self._names.ready(object_id(namespace, one.workload), found.unready)) for one in found.workloads)
-        return name_conditions.of_name(name, ready, written.faults.get(name) if obj["kind"] == "Service" else None)
+        return name_conditions.of_name(name, ready, self._names.fault(of, name) if obj["kind"] == "Service" else None)
 
     def _entered(self) -> dict[tuple[str, str], Obj]:
         """Services that clients from outside reach here, by namespace and name: this is a home node, and their owner's."""
         found = {}
-        for obj in self._store.list("Service"):
-            namespace, name = str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
+        for obj in self._store.grouped("Service", _opens).of(True):
+            namespace, name = _called(obj)
             of = object_id(namespace, name)
             is_home = self._identity.peer_id in self._projection.namespace(of[:16]).homes
-            if (obj.get("spec") or {}).get("type") in OPENS and is_home and self._access.is_own(self._identity.peer_id, of[:16]):
+            if is_home and self._access.is_own(self._identity.peer_id, of[:16]):
                 found[namespace, name] = obj
         return found
 
@@ -353,6 +378,14 @@ class ServiceDirectory:
 
     def _ticket(self, namespace: bytes, asker: PeerId) -> Signed:
         return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
+
+
+def _called(obj: Obj) -> tuple[str, str]:
+    return str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
+
+
+def _opens(service: Obj) -> bool:
+    return (service.get("spec") or {}).get("type") in OPENS
 
 
 def _entrances_of(service: Obj) -> tuple[set[int], set[int]]:

@@ -107,6 +107,37 @@ async def test_the_patched_answer_is_the_whole_one_whatever_happened_before(aski
             await asking.check()
 
 
+def relabel(scene: Scene, dice: Random) -> None:
+    """Writes or deletes a Workload or a Service, of few names and labels."""
+    name, labels = dice.choice("abc"), {key: dice.choice("xy") for key in dice.sample(["app", "tier"], dice.randint(1, 2))}
+    metadata = {"namespace": "default", "name": name, "labels": labels}
+    match dice.randrange(4):
+        case 0 | 1:
+            template = TEMPLATE | {"hostNetwork": dice.random() < 0.2}
+            scene.world.store.put({"kind": "Workload", "metadata": metadata, "spec": {"template": template}})
+        case 2:
+            scene.put("Service", name, SELECTING | {"selector": labels})
+        case 3:
+            scene.world.store.delete(dice.choice(["Service", "Workload"]), "default", name)
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh_node(asking: Asking, seed: int) -> None:
+    dice, scene, world = Random(SEED + seed), asking.scene, asking.scene.world
+    for step in range(50):
+        relabel(scene, dice)
+        await change(scene, dice)
+        await asyncio.sleep(LISTED_S)
+        await scene.home.sync()
+        version, fresh = (
+            world.store.resource_version,
+            scene.site(world.identity, world.mesh, f"{step}", world.store, world.reports),
+        )
+        await fresh.sync()
+        assert scene.home._names.answer(SPACE).encoded(None) == fresh._names.answer(SPACE).encoded(None), f"seed {SEED + seed}"
+        assert world.store.resource_version == version, f"seed {SEED + seed}: a condition was outdated"
+
+
 @pytest.mark.parametrize("with_policy", [False, True])
 async def test_a_change_among_many_names_takes_no_more_bytes_than_none(asking: Asking, with_policy: bool) -> None:
     scene = asking.scene
