@@ -33,6 +33,7 @@
     │   │   └── ClassUnreachable       the evaluator here gives other bits than the epoch's
     │   ├── RuntimeUnavailable
     │   ├── StorageUnavailable         this node's disk does not take writes
+    │   ├── RequestFailed              an HTTP server that another party named cannot be reached, or breaks off
     │   ├── GitUnavailable             a Git server cannot be reached, or breaks off
     │   └── DeadlineExceeded
     │       ├── NotSeenYet             it is done, and this node has not read it from the chain yet
@@ -235,6 +236,10 @@ class RuntimeUnavailable(Unavailable):
 
 class StorageUnavailable(Unavailable):
     """This node's own database does not take writes: the disk is full, gone or read-only."""
+
+
+class RequestFailed(Unavailable):
+    """An HTTP server that another party named cannot be reached, or breaks off."""
 
 
 class GitUnavailable(Unavailable):

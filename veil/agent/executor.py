@@ -38,8 +38,8 @@ from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import Volumes
 from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
 from veil.manifest.job_policies import forgives_nodes
+from veil.outbound.routes import ROUTES, own_address
 from veil.runtime.images.reference import parse_reference
-from veil.runtime.machine.routes import ROUTES, own_address
 from veil.runtime.ports import ContainerSpec, Runtime
 from veil.store.journal import RestartRow
 from veil.types import Clock, ReplicaKey

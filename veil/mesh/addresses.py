@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from veil.errors import ConfigInvalid
 from veil.identity import parse_peer_id, peer_id_text
+from veil.outbound.inside import IpAddress, is_local
 from veil.types import PeerId
 
 ADDRESSES_MAX = 8
@@ -22,8 +23,6 @@ HOW_TO_BE_DIALLED = (
 )
 _IP_KINDS = {"ip4": IPv4Address, "ip6": IPv6Address}
 _NAME_KINDS = ("dns4", "dns6", "dns")
-
-IpAddress = IPv4Address | IPv6Address
 
 
 class TcpAddress(NamedTuple):
@@ -162,17 +161,15 @@ def published(
 
 
 def leads_away(text: str) -> bool:
-    """True if other machines could reach the author at this address: false for loopback, wildcard, link-local and multicast.
+    """True if other machines could reach the author at this address. Members may share a private network.
 
-    A node that dialled those would reach its own machine, or a service of its cloud.
+    A node that dialled any other would reach its own machine, or a service of its cloud.
     """
     try:
         ip = parse_place(text).ip
     except ConfigInvalid:
         return False
-    if isinstance(ip, IPv6Address):
-        ip = ip.ipv4_mapped or ip
-    return ip is None or not (ip.is_loopback or ip.is_unspecified or ip.is_link_local or ip.is_multicast)
+    return ip is None or not is_local(ip)
 
 
 def _expanded(place: TcpAddress, interfaces: Callable[[], Sequence[IpAddress]], *, local: bool) -> list[TcpAddress]:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import psutil
 
-from veil.mesh.addresses import IpAddress
+from veil.outbound.inside import IpAddress, is_private
 
 NETWORKS = Path("/sys/class/net")
 IPV6_ADDRESSES = Path("/proc/net/if_inet6")
@@ -31,7 +31,7 @@ def machine_addresses() -> list[IpAddress]:
         if name in states and states[name].isup and not _is_for_containers(name)
         for address in _addresses([entry.address for entry in entries if entry.family in (socket.AF_INET, socket.AF_INET6)])
     ]
-    return sorted(found, key=lambda address: not address.is_global)
+    return sorted(found, key=is_private)
 
 
 def _addresses(texts: list[str]) -> Iterator[IpAddress]:

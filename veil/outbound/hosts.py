@@ -4,34 +4,27 @@ The author of a manifest need not be let into the networks of the node that acts
 connection goes to an address that was allowed: asked again, the name's server could give another one.
 """
 
-import contextlib
 import socket
 from collections.abc import Iterable
-from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import ip_address, ip_network
 from typing import Any, TypeVar
 
 import msgspec
-import psutil
 
 from veil.errors import Forbidden
+from veil.outbound.inside import IpAddress, is_inside, is_local, plain, this_machine
+from veil.outbound.servers import Server
 
 ANY = "*"
 
-_METADATA = frozenset(map(ip_address, ("100.100.100.200", "168.63.129.16", "192.0.0.192", "fd00:ec2::254", "fd20:ce::254")))
-"""Where clouds answer their machines with credentials. Most use a link-local address."""
-
-_THIS_NETWORK = ip_network("0.0.0.0/8")
-_NAT64 = IPv6Network("64:ff9b::/96")
-
-_Address = IPv4Address | IPv6Address
 T = TypeVar("T")
 
 
 class Hosts(msgspec.Struct, frozen=True):
     """Public servers, and those that are ``listed``: names, ``*.`` and the end of names, addresses and networks, or ``*``.
 
-    With ``private``, servers in private networks as well, and this machine at its public addresses. Its loopback, what is on its
-    link only, and what gives a machine its credentials have to be listed in any case.
+    With ``private``, servers that are inside as well (:mod:`veil.outbound.inside`). This machine's loopback, link-local
+    addresses, and what gives a machine its credentials have to be listed in any case.
     """
 
     listed: tuple[str, ...] = ()
@@ -41,74 +34,48 @@ class Hosts(msgspec.Struct, frozen=True):
     on: str = "each home node of the namespace"
     """Where that has to be done."""
 
-    def admits(self, name: str, address: str) -> bool:
-        """Whether a connection to the server ``name`` may go to this address."""
-        found = _plain(ip_address(address.partition("%")[0]))
-        if any(_fits(entry, name.lower().rstrip("."), found) for entry in self.listed):
-            return True
-        return not _is_own(found) and (self.private or (found.is_global and not _is_here(found)))
+    def lists(self, server: Server) -> bool:
+        """True if the server is listed as it is written, whatever its name resolves to."""
+        return any(_fits(entry, server, server.address) for entry in self.listed)
 
-    def allowed(self, name: str, answers: Iterable[tuple[str, T]]) -> list[T]:
+    def admits(self, server: Server, address: str) -> bool:
+        """True if a connection to the server may go to this address."""
+        found = ip_address(address)
+        if any(_fits(entry, server, found) for entry in self.listed):
+            return True
+        return not (is_local(found) if self.private else is_inside(found, this_machine()))
+
+    def allowed(self, server: Server, answers: Iterable[tuple[str, T]]) -> list[T]:
         """Of the answers for a name, each with its address, those that may be asked. Raises Forbidden when none is."""
         found = list(answers)
-        admitted = [answer for address, answer in found if self.admits(name, address)]
+        admitted = [answer for address, answer in found if self.admits(server, address)]
         if found and not admitted:
             raise Forbidden(
-                f"{name} is not a public server, and the operator of the requesting node has not allowed it",
-                hint=f"set {self.setting}={name} on {self.on}, keeping the hosts already listed there, and restart the node",
+                f"{server} is not a public server, and the operator of the requesting node has not allowed it",
+                hint=f"set {self.setting}={server} on {self.on}, keeping the hosts already listed there, and restart the node",
             )
         return admitted
 
-    def addresses_of(self, name: str, port: int) -> list[str]:
+    def addresses_of(self, server: Server, port: int) -> list[str]:
         """Where to connect to, the best first; blocks. Raises Forbidden, and OSError for a name that is not known."""
-        try:
-            answers: list[Any] = socket.getaddrinfo(name, port, type=socket.SOCK_STREAM)
-        except UnicodeError as error:
-            raise OSError(f"{name!r} is not a host name") from error
-        return self.allowed(name, ((answer[4][0], answer[4][0]) for answer in answers))
+        answers: list[Any] = socket.getaddrinfo(server.host, port, type=socket.SOCK_STREAM)
+        return self.allowed(server, ((answer[4][0], answer[4][0]) for answer in answers))
 
-    def check_address(self, name: str) -> None:
+    def check_address(self, server: Server) -> None:
         """Of a server that is named by its address, for which nothing is resolved. Raises Forbidden."""
-        with contextlib.suppress(ValueError):
-            self.allowed(name, [(str(ip_address(name)), None)])
+        if server.address is not None:
+            self.allowed(server, [(server.host, None)])
 
 
 ANYWHERE = Hosts((ANY,))
 
 
-def _plain(address: _Address) -> _Address:
-    """The IPv4 address that an IPv6 one stands for."""
-    if isinstance(address, IPv4Address):
-        return address
-    if address in _NAT64:
-        return IPv4Address(int(address) & 0xFFFFFFFF)
-    return address.ipv4_mapped or address.sixtofour or address
-
-
-def _is_own(address: _Address) -> bool:
-    return (
-        address.is_loopback
-        or address.is_link_local
-        or address.is_unspecified
-        or address.is_multicast
-        or address in _THIS_NETWORK
-        or address in _METADATA
-    )
-
-
-def _is_here(address: _Address) -> bool:
-    """Whether an interface of this machine has it: a connection there comes in behind the firewall in front of the machine."""
-    entries = [
-        entry for of in psutil.net_if_addrs().values() for entry in of if entry.family in (socket.AF_INET, socket.AF_INET6)
-    ]
-    return any(ip_address(entry.address.partition("%")[0]) == address for entry in entries)
-
-
-def _fits(entry: str, name: str, address: _Address) -> bool:
+def _fits(entry: str, server: Server, address: IpAddress | None) -> bool:
     if entry == ANY:
         return True
     try:
-        return address in ip_network(entry, strict=False)
+        network = ip_network(entry, strict=False)
     except ValueError:
-        wanted = entry.lower().rstrip(".")
-        return name.endswith(wanted[1:]) if wanted.startswith("*.") else name == wanted
+        name, wanted = str(server), entry.lower().rstrip(".")
+        return server.address is None and (name.endswith(wanted[1:]) if wanted.startswith("*.") else name == wanted)
+    return address is not None and plain(address) in network

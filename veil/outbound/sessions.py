@@ -1,12 +1,17 @@
 """HTTP to servers that somebody other than the operator named: every connection goes to an address that :class:`Hosts` admits."""
 
 import socket
-from typing import Any
+import ssl
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
 
 import aiohttp
 from yarl import URL
 
+from veil.errors import Forbidden
+from veil.outbound.answers import ServerAnswer, as_request_failures
 from veil.outbound.hosts import ANYWHERE, Hosts
+from veil.outbound.servers import Server
 from veil.proxies import proxy_for
 
 
@@ -21,13 +26,7 @@ class _Resolver(aiohttp.ThreadedResolver):
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
     ) -> list[aiohttp.abc.ResolveResult]:
         found = await super().resolve(host, port, family)
-        return self._hosts.allowed(host, ((one["host"], one) for one in found))
-
-
-def connector(hosts: Hosts, *, keepalive_timeout: float = 15.0) -> aiohttp.TCPConnector:
-    """Resolves names to the addresses that ``hosts`` admits. It does not see a server that is named by its address:
-    :meth:`Hosts.check_address` does."""
-    return aiohttp.TCPConnector(keepalive_timeout=keepalive_timeout, limit=0, resolver=_Resolver(hosts))
+        return self._hosts.allowed(Server(host), ((one["host"], one) for one in found))
 
 
 class Requests:
@@ -36,27 +35,60 @@ class Requests:
     The operator chose the proxy, which resolves names itself: it decides what is reached through it.
     """
 
-    def __init__(self, hosts: Hosts, **options: Any) -> None:
-        """``options``: those of :class:`aiohttp.ClientSession`."""
+    def __init__(
+        self, hosts: Hosts, *, connect_s: float, silence_s: float | None, kept_s: float = 15.0, packed: bool = False
+    ) -> None:
+        """``silence_s``: how long a server may send nothing; None if the caller has a deadline. ``kept_s``: how long an idle
+        connection is kept. ``packed``: servers may compress their answers, and bounds count the unpacked bytes.
+        """
         self._hosts = hosts
-        self._options = options
-        self._sessions: dict[bool, aiohttp.ClientSession] = {}
+        self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_s, sock_read=silence_s)
+        self._kept_s = kept_s
+        self._packed = packed
+        self.__sessions: dict[bool, aiohttp.ClientSession] = {}
 
     async def __aenter__(self) -> "Requests":
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        for session in self._sessions.values():
+        await self.close()
+
+    async def close(self) -> None:
+        for session in self.__sessions.values():
             await session.close()
 
-    def request(self, method: str, url: str, **options: Any) -> "aiohttp.client._RequestContextManager":
-        """``url`` is asked exactly as it is written. Raises Forbidden for an address that is not admitted; what the answer's
-        context raises for a name is Forbidden, too."""
-        exactly, proxy = URL(url, encoded=True), proxy_for(url)
-        self._hosts.check_address(exactly.host or "")
-        session = self._sessions.get(proxy is not None)
-        if session is None:
-            hosts = self._hosts if proxy is None else ANYWHERE
-            session = aiohttp.ClientSession(connector=connector(hosts), cookie_jar=aiohttp.DummyCookieJar(), **self._options)
-            self._sessions[proxy is not None] = session
-        return session.request(method, exactly, allow_redirects=False, proxy=proxy, **options)
+    @asynccontextmanager
+    async def request(
+        self,
+        method: str,
+        url: str,
+        *,
+        headers: Mapping[str, str] | None = None,
+        params: Mapping[str, str] | None = None,
+        data: bytes | Mapping[str, str] | None = None,
+        trust: ssl.SSLContext | None = None,
+    ) -> AsyncIterator[ServerAnswer]:
+        """Asks ``url`` exactly as it is written. Raises Forbidden for a server that is not admitted, and RequestFailed."""
+        try:
+            exactly, proxy = URL(url, encoded=True), proxy_for(url)
+            server = Server(exactly.raw_host or "")
+        except ValueError as error:
+            raise Forbidden("a server's address is not a URL", hint="check its host and its port") from error
+        self._hosts.check_address(server)
+        with as_request_failures():
+            async with self.__session(by_proxy=proxy is not None).request(
+                method, exactly, headers=headers, params=params, data=data, ssl=trust or True, allow_redirects=False, proxy=proxy
+            ) as response:
+                yield ServerAnswer(response)
+
+    def __session(self, *, by_proxy: bool) -> aiohttp.ClientSession:
+        if by_proxy not in self.__sessions:
+            resolver = _Resolver(ANYWHERE if by_proxy else self._hosts)
+            self.__sessions[by_proxy] = aiohttp.ClientSession(
+                connector=aiohttp.TCPConnector(keepalive_timeout=self._kept_s, limit=0, resolver=resolver),
+                cookie_jar=aiohttp.DummyCookieJar(),
+                timeout=self._timeout,
+                auto_decompress=self._packed,
+                headers={} if self._packed else {"Accept-Encoding": "identity"},
+            )
+        return self.__sessions[by_proxy]

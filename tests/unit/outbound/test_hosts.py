@@ -6,6 +6,7 @@ import pytest
 
 from veil.errors import Forbidden
 from veil.outbound.hosts import ANYWHERE, Hosts
+from veil.outbound.servers import Server
 from veil.setting_values import hosts
 
 OWN = [
@@ -31,7 +32,7 @@ PUBLIC = ["93.184.215.14", "2606:2800:21f::7", "::ffff:93.184.215.14"]
     ("hosts", "admitted"), [(Hosts(), PUBLIC), (Hosts(private=True), PRIVATE + PUBLIC), (ANYWHERE, OWN + PRIVATE + PUBLIC)]
 )
 def test_what_is_allowed_by_default(hosts: Hosts, admitted: list[str]) -> None:
-    assert [address for address in OWN + PRIVATE + PUBLIC if hosts.admits("git.example.org", address)] == admitted
+    assert [address for address in OWN + PRIVATE + PUBLIC if hosts.admits(Server("git.example.org"), address)] == admitted
 
 
 @pytest.mark.parametrize(
@@ -54,25 +55,25 @@ def test_what_is_allowed_by_default(hosts: Hosts, admitted: list[str]) -> None:
 )
 def test_what_is_listed_is_allowed_too(entry: str, name: str, address: str, admitted: bool) -> None:
     listing = Hosts((entry, "other.example.org"))
-    assert listing.admits(name, address) == admitted
-    assert listing.admits(name, PUBLIC[0]), "a list takes nothing away"
+    assert listing.admits(Server(name), address) == admitted
+    assert listing.admits(Server(name), PUBLIC[0]), "a list takes nothing away"
 
 
 def test_of_several_addresses_those_that_are_allowed() -> None:
     answers = [("10.1.2.3", 1), (PUBLIC[0], 2)]
-    assert Hosts().allowed("git.example.org", answers) == [2]
+    assert Hosts().allowed(Server("git.example.org"), answers) == [2]
     with pytest.raises(Forbidden, match=r"^git\.example\.org is not a public server") as refused:
-        Hosts().allowed("git.example.org", answers[:1])
+        Hosts().allowed(Server("git.example.org"), answers[:1])
     (value,) = re.findall(r"VEIL_GIT_HOSTS=([^ ,]+)", refused.value.hint)
-    assert Hosts(hosts(value)).allowed("git.example.org", answers) == [1, 2], "what the message says is enough"
-    assert Hosts().allowed("git.example.org", []) == []
+    assert Hosts(hosts(value)).allowed(Server("git.example.org"), answers) == [1, 2], "what the message says is enough"
+    assert Hosts().allowed(Server("git.example.org"), []) == []
 
 
 def test_a_server_that_is_named_by_its_address() -> None:
-    Hosts().check_address("git.example.org")
-    Hosts().check_address(PUBLIC[0])
+    Hosts().check_address(Server("git.example.org"))
+    Hosts().check_address(Server(PUBLIC[0]))
     with pytest.raises(Forbidden):
-        Hosts().check_address("127.0.0.1")
+        Hosts().check_address(Server("127.0.0.1"))
 
 
 def test_the_setting_takes_what_can_be_meant() -> None:

@@ -15,38 +15,15 @@ from string import Template
 
 from veil.agent.network.dataset_rules import LimitedLink, limited_chains
 from veil.agent.network.policy_rules import Members, narrowed
+from veil.outbound.inside import CLOSED, is_lan
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
 from veil.services.policies import Policies
 from veil.services.state import SiteLimit
 from veil.setting_values import Destination
 
-CLOSED = tuple(
-    map(
-        IPv4Network,
-        (
-            "0.0.0.0/8",
-            "10.0.0.0/8",
-            "100.64.0.0/10",
-            "127.0.0.0/8",
-            "168.63.129.16/32",  # looks public, and is the platform of Azure's machines
-            "169.254.0.0/16",
-            "172.16.0.0/12",
-            "192.0.0.0/24",
-            "192.168.0.0/16",
-            "198.18.0.0/15",
-            "224.0.0.0/3",
-        ),
-    )
-)
-"""These networks are not the internet. Source: IANA IPv4 Special-Purpose Address Registry, without the documentation's
-networks."""
-
 REFUSED = "refused"
 """This set of the table holds refused connections: source, destination, protocol and port."""
-
-LAN_BITS = 8
-"""A direct route to more than such a network is a VPN's way to the internet, and no LAN."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -192,7 +169,7 @@ def rules(
         workloads.setdefault(one.namespace, {}).setdefault(one.workload, []).append(one.address)
     narrow = narrowed(workloads, policies or {}, subnet, {one.namespace for one in everyone if one.own})
     on_closed(narrow.closed)
-    closed = collapse_addresses([*CLOSED, subnet, *(lan for lan in lans if lan.prefixlen >= LAN_BITS)])
+    closed = collapse_addresses([*CLOSED, subnet, *filter(is_lan, lans)])
     return RULES.substitute(
         subnet=subnet,
         bridge=bridge,

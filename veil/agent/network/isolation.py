@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from veil.agent.network.firewall import REFUSED, Attached, rules
 from veil.errors import NotFound, VeilError
+from veil.outbound.routes import ROUTES, routes
 from veil.runtime.machine.forwarding import answer_for_others, let_pass, let_pass_no_more
 from veil.runtime.machine.nft import FirewallTable, Removals
-from veil.runtime.machine.routes import ROUTES, routes
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 from veil.services.policies import Policies
 from veil.setting_values import Destination

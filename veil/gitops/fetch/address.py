@@ -8,6 +8,7 @@ import msgspec
 from veil.errors import GitUnavailable
 from veil.manifest.git_sources import check_url
 from veil.outbound.hosts import ANYWHERE, Hosts
+from veil.outbound.servers import Server
 from veil.types import Secret
 
 ANY_USERNAME = "git"
@@ -38,7 +39,7 @@ class Credentials(msgspec.Struct, frozen=True, kw_only=True):
 def addresses_of(hosts: Hosts, name: str, port: int) -> list[str]:
     """Returns where to connect to, the best first; blocks. Raises Forbidden, GitUnavailable."""
     try:
-        return hosts.addresses_of(name, port)
+        return hosts.addresses_of(Server(name), port)
     except OSError as error:
         raise GitUnavailable(f"{name} cannot be reached: {error}", hint="check the URL and the network") from None
 

@@ -7,29 +7,28 @@ import asyncio
 import contextlib
 import os
 import signal
+import ssl
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar, cast
 
-import aiohttp
 from dulwich.errors import GitProtocolError, HangupException, NotGitRepository
 from dulwich.object_store import peel_sha
 from dulwich.repo import Repo
-from yarl import URL
 
 from veil.child import environment
-from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RepositoryNotFound
+from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RepositoryNotFound, RequestFailed
 from veil.gitops.fetch import advertisement, https, ssh
 from veil.gitops.fetch.address import Credentials, Remote
 from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import PEELED, Ref, Refs, ResolvedRef
 from veil.outbound.hosts import ANYWHERE, Hosts
-from veil.outbound.sessions import connector
-from veil.proxies import proxy_for
+from veil.outbound.sessions import Requests
 
 __all__ = ["Credentials", "Ref", "Remote", "ResolvedRef", "connections", "resolve"]
 
 DEADLINE_S = 20.0
+CONNECT_TIMEOUT_S = 30.0
 KEPT_S = 600.0
 """A connection is kept for so long after a question, if its server keeps it too."""
 
@@ -46,20 +45,13 @@ _READERS = ThreadPoolExecutor(2, thread_name_prefix="git-refs")
 T = TypeVar("T")
 
 
-def reached(remote: Remote) -> Hosts:
-    """Returns what connections for ``remote`` may lead to. A proxy is the operator's choice, and looks names up itself."""
-    return ANYWHERE if proxy_for(https.address(remote)) else remote.hosts
-
-
-def connections(hosts: Hosts = ANYWHERE) -> aiohttp.ClientSession:
+def connections(hosts: Hosts = ANYWHERE) -> Requests:
     """Keeps https connections from one question to the next. Close it in the end."""
-    return aiohttp.ClientSession(connector=connector(hosts, keepalive_timeout=KEPT_S), cookie_jar=aiohttp.DummyCookieJar())
+    return Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=None, kept_s=KEPT_S, packed=True)
 
 
-async def resolve(
-    remote: Remote, ref: Ref, *, session: aiohttp.ClientSession | None = None, deadline_s: float = DEADLINE_S
-) -> ResolvedRef:
-    """Returns the commit that ``ref`` is now. ``session``: see :func:`connections`.
+async def resolve(remote: Remote, ref: Ref, *, session: Requests | None = None, deadline_s: float = DEADLINE_S) -> ResolvedRef:
+    """Returns the commit that ``ref`` is now. ``session``: :func:`connections` for the remote's hosts.
 
     Raises Forbidden, RefNotFound, RepositoryNotFound, AuthenticationFailed, GitUnavailable, FetchTimeout, CertificateUntrusted,
     HostKeyUnknown, HostKeyChanged.
@@ -68,7 +60,7 @@ async def resolve(
         return ResolvedRef(ref.commit)
     async with contextlib.AsyncExitStack() as stack:
         if session is None and remote.parts.scheme == "https":
-            session = await stack.enter_async_context(connections(reached(remote)))
+            session = await stack.enter_async_context(connections(remote.hosts))
         try:
             async with asyncio.timeout(deadline_s):
                 if found := await _asked(remote, [ref.prefix], session, ref.among):
@@ -84,9 +76,7 @@ async def resolve(
             ) from None
 
 
-async def _asked(
-    remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession | None, choose: Callable[[Refs], T]
-) -> T:
+async def _asked(remote: Remote, prefixes: Sequence[str], session: Requests | None, choose: Callable[[Refs], T]) -> T:
     """Returns what ``choose`` makes of all refs with these prefixes, and perhaps others."""
     match remote.parts.scheme:
         case "https":
@@ -117,7 +107,7 @@ async def _worked_out(read: Callable[[], T], size: int) -> T:
     return read() if size <= READ_AT_ONCE_BYTES else await asyncio.get_running_loop().run_in_executor(_READERS, read)
 
 
-async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession, choose: Callable[[Refs], T]) -> T:
+async def _over_https(remote: Remote, prefixes: Sequence[str], session: Requests, choose: Callable[[Refs], T]) -> T:
     url, data = await _exchange(remote, session, "GET", https.address(remote) + https.REFS)
     ask, found = await _greeted(data, prefixes, choose)
     if not ask:
@@ -126,11 +116,8 @@ async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.
     return await _answered(data, choose)
 
 
-async def _exchange(
-    remote: Remote, session: aiohttp.ClientSession, method: str, url: str, body: bytes | None = None
-) -> tuple[str, bytes]:
+async def _exchange(remote: Remote, session: Requests, method: str, url: str, body: bytes | None = None) -> tuple[str, bytes]:
     """Returns the answer, and the address that gave it: a renamed repository has another one."""
-    remote.hosts.check_address(remote.host)
     headers = {"User-Agent": https.USER_AGENT, "Git-Protocol": "version=2"}
     if body is not None:
         headers["Content-Type"] = "application/x-git-upload-pack-request"
@@ -138,25 +125,19 @@ async def _exchange(
         headers["Authorization"] = https.authorization(*login)
     try:
         for _ in range(https.REDIRECTS_MAX):
-            async with session.request(
-                method,
-                URL(url, encoded=True),
-                data=body,
-                headers=headers,
-                ssl=https.trust(remote.ca),
-                allow_redirects=False,
-                proxy=proxy_for(url),
-            ) as response:
+            async with session.request(method, url, data=body, headers=headers, trust=https.trust(remote.ca)) as response:
                 location = response.headers.get("Location")
                 if target := https.followed(remote, url, response.status, location):
                     url = target
                     continue
                 if refusal := https.refusal(remote, response.status, location, response.headers.get("Content-Type", "")):
                     raise refusal
-                return url, await _limited(remote, response.content)
-    except aiohttp.ClientConnectorCertificateError as error:
-        raise https.untrusted(remote, error.certificate_error) from None
-    except aiohttp.ClientError as error:
+                return url, await response.read(max_bytes=REFS_MAX_BYTES)
+    except LimitExceeded:
+        raise _too_many(remote) from None
+    except RequestFailed as error:
+        if isinstance(error.__cause__, ssl.CertificateError):
+            raise https.untrusted(remote, error.__cause__) from None
         raise https.unreachable(remote, error) from None
     raise GitUnavailable(f"{remote.host} redirects in a loop", hint="check the URL")
 
@@ -203,17 +184,6 @@ async def _section(remote: Remote, stream: asyncio.StreamReader) -> bytes:
         head = await stream.readexactly(len(_FLUSH))
         pieces += [head] if head == _FLUSH else [head + await stream.readexactly(max(0, int(head, 16) - len(head)))]
         size += len(pieces[-1])
-        if size > REFS_MAX_BYTES:
-            raise _too_many(remote)
-    return b"".join(pieces)
-
-
-async def _limited(remote: Remote, stream: aiohttp.StreamReader) -> bytes:
-    pieces: list[bytes] = []
-    size = 0
-    async for piece in stream.iter_any():
-        pieces.append(piece)
-        size += len(piece)
         if size > REFS_MAX_BYTES:
             raise _too_many(remote)
     return b"".join(pieces)

@@ -8,17 +8,16 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-import aiohttp
-
 from veil.errors import Forbidden, RewriteNeedsConfirmation
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.checkout import checkout
 from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchAnswer, FetchLimits
 from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
-from veil.gitops.fetch.remote import connections, reached, resolve
+from veil.gitops.fetch.remote import connections, resolve
 from veil.gitops.fetch.signatures import Policy
 from veil.manifest.values.duration import parse_duration
 from veil.outbound.hosts import Hosts
+from veil.outbound.sessions import Requests
 from veil.types import Obj
 
 TIMEOUT_DEFAULT = "1m"
@@ -54,14 +53,14 @@ class Repositories:
         self._listed = tuple(hosts)
         self._owns = owns
         self._local = [path.resolve() for path in local]
-        self._sessions: dict[Hosts, aiohttp.ClientSession] = {}
+        self._sessions: dict[Hosts, Requests] = {}
         self._places = asyncio.Semaphore(AT_ONCE)
 
     async def resolve(self, source: Obj) -> ResolvedRef:
         """Returns the commit that the source's ref names now: see :func:`veil.gitops.fetch.remote.resolve`."""
         spec = source["spec"]
-        remote = self._remote(spec, await self._hosts(source))
-        hosts = reached(remote)
+        hosts = await self._hosts(source)
+        remote = self._remote(spec, hosts)
         if hosts not in self._sessions:  # a connection that is kept is for those who may have it
             self._sessions[hosts] = connections(hosts)
         return await resolve(remote, Ref(**spec["ref"]), session=self._sessions[hosts], deadline_s=_timeout_s(spec))

@@ -31,6 +31,7 @@ from veil.gitops.fetch import https, ssh
 from veil.gitops.fetch.address import Remote, addresses_of
 from veil.gitops.fetch.redaction import redacted
 from veil.outbound.hosts import Hosts
+from veil.outbound.servers import Server
 from veil.proxies import proxy_for
 
 SILENCE_S = 30.0
@@ -218,7 +219,7 @@ def _pool(remote: Remote) -> urllib3.PoolManager:
         "retries": False,
     }
     if proxy := proxy_for(https.address(remote)):
-        remote.hosts.check_address(remote.host)
+        remote.hosts.check_address(Server(remote.host))
         login = unquote(urlsplit(proxy).netloc.rpartition("@")[0])
         return urllib3.ProxyManager(proxy, proxy_headers=urllib3.make_headers(proxy_basic_auth=login or None), **options)
     pool = urllib3.PoolManager(**options)

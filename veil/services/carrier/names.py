@@ -1,10 +1,10 @@
-"""Decides what an Instance is told when it asks for a name. Pure.
+"""Decides what an Instance is told when it asks for a name.
 
 Who asks is known by its address, and so is its namespace. To it alone that namespace's names exist: ``db``, ``db.team-a`` and
 ``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas, ``db-1-0`` for an
 Instance here. ``_http._tcp.db`` has the number of the port that is called so. Manifests that were written for Kubernetes end
 names in ``svc.cluster.local``. Whatever else is asked goes on to the machine's own resolver, as
-far as NetworkPolicies let the Instance ask at all. What comes back from there with private addresses is the company's, and is
+far as NetworkPolicies let the Instance ask at all. What comes back from there with inside addresses is the company's, and is
 shown to Instances of its own namespaces alone.
 
 Source: RFC 1035; RFC 2782 for ports; RFC 2308 for names that exist and have nothing of a type. ICANN keeps ``internal`` free for
@@ -12,7 +12,7 @@ private use.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from ipaddress import IPv6Address, ip_address
+from ipaddress import ip_address
 
 import dns.exception
 import dns.flags
@@ -27,6 +27,7 @@ from dns.message import Message
 from dns.rdtypes.IN.SRV import SRV
 from dns.rdtypes.svcbbase import ParamKey
 
+from veil.outbound.inside import is_inside, is_private, this_machine
 from veil.rollout.names import ZONE
 from veil.services.state import ServedInstance
 from veil.wire.network_policies import Protocol
@@ -87,7 +88,7 @@ class Names:
             if kind in (dns.rdatatype.A, dns.rdatatype.ANY):
                 reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "A", *found))
             return reply
-        if _is_inside(name) or (not asker.own and _is_private_reverse(name)):
+        if _is_in_zone(name) or (not asker.own and _is_hidden_reverse(name)):
             return reply_with(question, dns.rcode.NXDOMAIN)
         return reply_with(question, dns.rcode.REFUSED) if address in self._confined else None
 
@@ -97,18 +98,18 @@ class Names:
         if asker is None or asker.namespace not in self._unheard or len(question.question) != 1:
             return False
         name = without_port(question.question[0].name)
-        named = _is_inside(name) and bool(name_parts(name, asker.namespace))
+        named = _is_in_zone(name) and bool(name_parts(name, asker.namespace))
         return named and not self._find(name, asker.namespace)
 
     def shown(self, question: Message, answer: Message, address: str) -> Message:
         """Returns what the Instance at ``address`` sees of what others have answered.
 
-        Strangers get the records that they asked for and no others, and none of a name that leads to a private address.
+        Strangers get the records that they asked for and no others, and none of a name that leads to an inside address.
         """
         asker = self._by_address.get(address)
         if asker is not None and asker.own:
             return answer
-        if any(map(_is_private, addresses_in(answer))):
+        if any(map(_is_hidden, addresses_in(answer))):
             return reply_with(question, dns.rcode.NXDOMAIN)
         answer.additional.clear()
         return answer
@@ -159,7 +160,7 @@ def name_parts(name: dns.name.Name, namespace: str) -> list[str]:
     labels = [label.decode("ascii", "replace").lower() for label in name.relativize(zone).labels]
     if labels[1:] and labels[-1] == namespace:
         labels.pop()
-    elif _is_inside(name) and labels[1:]:
+    elif _is_in_zone(name) and labels[1:]:
         return []
     match labels:
         case [service]:
@@ -169,7 +170,7 @@ def name_parts(name: dns.name.Name, namespace: str) -> list[str]:
     return []
 
 
-def _is_inside(name: dns.name.Name) -> bool:
+def _is_in_zone(name: dns.name.Name) -> bool:
     """True if the name is in a zone for which no other resolver answers."""
     return name.is_subdomain(INSIDE) or name.is_subdomain(KUBERNETES)
 
@@ -200,16 +201,15 @@ def addresses_in(answer: Message) -> Iterator[str]:
                 yield from record.params[hint].addresses
 
 
-def _is_private(address: str) -> bool:
-    found = ip_address(address)
-    if isinstance(found, IPv6Address):
-        found = found.ipv4_mapped or found.sixtofour or found
-    return not found.is_global
+def _is_hidden(address: str) -> bool:
+    """True if it is inside, and no public address of this machine: there an Instance reaches its namespace's published ports."""
+    found, machine = ip_address(address), this_machine()
+    return is_private(found) if found in machine.addresses else is_inside(found, machine)
 
 
-def _is_private_reverse(name: dns.name.Name) -> bool:
-    """True if it asks what a private address is called."""
+def _is_hidden_reverse(name: dns.name.Name) -> bool:
+    """True if it asks what a hidden address is called."""
     try:
-        return _is_private(dns.reversename.to_address(name))
+        return _is_hidden(dns.reversename.to_address(name))
     except (dns.exception.DNSException, ValueError):
         return False

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from veil.agent.network.firewall import CLOSED, Attached, rules
+from veil.agent.network.firewall import Attached, rules
+from veil.outbound.inside import CLOSED
 from veil.runtime.ports import PortMapping
 from veil.services.policies import Policies, policies_of
 from veil.setting_values import destinations

@@ -9,7 +9,7 @@ from veil.agent.plan import resource_fields
 from veil.agent.plan.addresses import LABEL
 from veil.agent.plan.network_spec import NAMESPACE
 from veil.agent.plan.references import in_place
-from veil.runtime.machine.routes import LOOPBACK, address_of, own_address
+from veil.outbound.routes import LOOPBACK, address_of, own_address
 from veil.wire.needs import ContainerResources
 
 ASKS = [
@@ -100,7 +100,7 @@ none9\t000200C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0
 
 
 def test_the_machines_address_is_that_of_its_best_way_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.runtime.machine.routes.address_of", lambda interface: interface)
+    monkeypatch.setattr("veil.outbound.routes.address_of", lambda interface: interface)
     assert own_address(ROUTES) == "lo"
     assert own_address(ROUTES.splitlines()[0]) == LOOPBACK
 

@@ -1,4 +1,4 @@
-"""Reads where this machine's packets go, from the kernel's main table of IPv4 routes.
+"""Reads where this machine's packets go, from the kernel's tables of routes.
 
 Source: proc(5), rtnetlink(7), netdevice(7).
 """
@@ -8,14 +8,16 @@ import socket
 import struct
 import sys
 from collections.abc import Iterator
-from ipaddress import IPv4Network
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import NamedTuple
 
 ROUTES = Path("/proc/net/route")
+IPV6_ROUTES = Path("/proc/net/ipv6_route")
 LOOPBACK = "127.0.0.1"
 
 _SIOCGIFADDR = 0x8915
+_RTF_GATEWAY, _RTF_CACHE = 0x2, 0x1000000
 
 
 class Route(NamedTuple):
@@ -36,6 +38,14 @@ def routes(table: str) -> Iterator[Route]:
         if (bits := int(mask, 16).bit_count()) > 1:
             to = IPv4Network((int(destination, 16).to_bytes(4, sys.byteorder), bits), strict=False)
             yield Route(interface, to, direct=int(gateway, 16) == 0)
+
+
+def direct_ipv6_routes(table: str) -> Iterator[IPv6Network]:
+    """Yields the networks behind no router in ``table``, IPV6_ROUTES' text. A cached route is only a note on one destination."""
+    for line in table.splitlines():
+        destination, bits, _, _, _, _, _, _, flags, *_ = line.split()
+        if not int(flags, 16) & (_RTF_GATEWAY | _RTF_CACHE):
+            yield IPv6Network((int(destination, 16), int(bits, 16)), strict=False)
 
 
 def own_address(table: str) -> str:
