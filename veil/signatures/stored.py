@@ -66,7 +66,8 @@ async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> A
     Raises ImageUnavailable, DigestMismatch.
     """
     yield await _stored(source, manifest)
-    if wanted == manifest or (root := await source.optional(wanted)) is None or sha256(root) == manifest:
+    # Asked also if it names the manifest: a registry that refuses the image itself has not said that it is unsigned.
+    if (root := await source.optional(wanted)) is None or sha256(root) == manifest:
         return
     trail = _Trail(source, root)
     if (await resolve(trail, wanted)).descriptor.digest == manifest:
@@ -77,9 +78,9 @@ async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> A
 
 async def _stored(source: RegistrySource, digest: str) -> StoredSignatures:
     tag = digest.replace(":", "-")
-    entries = _entries(await source.optional(f"{tag}.sig"), "layers")[-SIGNATURES_MAX:]
+    entries = _entries(await source.attached(f"{tag}.sig"), "layers")[-SIGNATURES_MAX:]
     tagged = [one for entry in entries if (one := tagged_bundle(entry, await _content(source, entry), digest))]
-    listed = await source.optional(digest, kind="referrers") or await source.optional(tag)
+    listed = await source.referrers(digest) or await source.attached(tag)
     referrers = [one for one in _entries(listed, "manifests") if _may_be_signature(one)]
     bundles: list[SignatureBundle] = []
     for referrer in referrers[:REFERRERS_MAX]:
@@ -116,8 +117,9 @@ async def _content(source: RegistrySource, entry: dict[str, Any]) -> bytes:
     if not 0 < entry["size"] <= SIGNATURE_MAX_BYTES:
         return b""
     content = b""
-    async for chunk in source.blob(Descriptor("", entry["digest"], entry["size"])):
-        content += chunk
-        if len(content) > entry["size"]:
-            return b""
+    try:
+        async for chunk in source.blob(Descriptor("", entry["digest"], entry["size"])):
+            content += chunk
+    except DigestMismatch:
+        return b""
     return content if sha256(content) == entry["digest"] else b""

@@ -11,7 +11,6 @@ from veil.errors import ImageUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.reference import has_registry, parse_reference
 from veil.runtime.images.registries import Registries
-from veil.runtime.images.registry import RegistrySource
 from veil.signatures.cosign import Cosign
 from veil.signatures.signers import ImageSigner
 from veil.signatures.stored import signatures_of
@@ -27,7 +26,9 @@ AT_ONCE = 3
 """How many images are verified at a time. A run of cosign takes some 60 MB."""
 
 ASK_AGAIN_S = 20.0
-"""How long a refusal holds before the registry is asked again: the image may have been signed since."""
+ASK_AGAIN_MAX_S = 300.0
+"""How long a refusal holds before the registry is asked again, because the image may have been signed since: a quarter of the
+time for which it has been refused, within these bounds."""
 
 FORGET_S = 600.0
 """How long a refusal is kept that nobody asks for."""
@@ -69,6 +70,7 @@ class SignatureVerifier:
         self._running: dict[_Question, asyncio.Task[None]] = {}
         self.problem = ""
         """Why cosign could not be used when :meth:`look_for_cosign` ran last."""
+        self._first_verdict_s: dict[_Question, float] = {}
 
     async def look_for_cosign(self) -> str:
         """Returns why this node cannot verify signatures; empty if it can."""
@@ -86,7 +88,8 @@ class SignatureVerifier:
             return verdict
         question = image, signers
         since_s, verdict = self._verdicts.get(question, (float("-inf"), None))
-        if question not in self._running and self._clock.monotonic_s() - since_s >= ASK_AGAIN_S:
+        pause_s = min(ASK_AGAIN_MAX_S, max(ASK_AGAIN_S, (since_s - self._first_verdict_s.get(question, 0.0)) / 4))
+        if question not in self._running and self._clock.monotonic_s() - since_s >= pause_s:
             self._running[question] = asyncio.create_task(self._answer(question), name=f"verify {image.image}")
         if verdict is None:
             self._running[question].add_done_callback(lambda task: None if task.cancelled() else wake())
@@ -140,12 +143,13 @@ class SignatureVerifier:
         now_s = self._clock.monotonic_s()
         self._verdicts = {one: found for one, found in self._verdicts.items() if now_s - found[0] < FORGET_S}
         self._verdicts[question] = now_s, verdict
+        self._first_verdict_s = {one: self._first_verdict_s.get(one, now_s) for one in self._verdicts}
 
     async def _ask_registry(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
         reference, count = parse_reference(image.image), 0
         login = await asyncio.to_thread(self._registries.login, image.login, reference, trusted=image.own)
         async with (
-            RegistrySource(reference, login, self._registries.hosts(trusted=image.own)) as source,
+            self._registries.source(reference, login, trusted=image.own) as source,
             aclosing(signatures_of(source, reference.wanted, image.digest)) as found,
         ):
             async for stored in found:

@@ -87,7 +87,7 @@ class Registry:
         kind, name = request.match_info["kind"], request.match_info["name"]
         if kind == "manifests" and name in self.manifests:
             media_type, data = self.manifests[name]
-            return self._packed(web.Response(body=data, content_type=media_type))
+            return self._packed(web.Response(body=data, content_type=media_type, headers={"Docker-Content-Digest": sha256(data)}))
         if kind == "blobs" and name in self.blobs:
             if self.redirect_blobs_to:
                 return web.Response(status=307, headers={"Location": f"{self.redirect_blobs_to}/stored/{name}{self.signature}"})

@@ -23,7 +23,6 @@ from veil.runtime.images.oci import sha256
 from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.images.reference import ImageReference, has_registry, parse_reference
 from veil.runtime.images.registries import Registries
-from veil.runtime.images.registry import RegistrySource
 from veil.runtime.ports import Runtime
 from veil.types import Obj, Secret
 
@@ -82,7 +81,7 @@ class Builds:
             if confidential and usable(given) is None:
                 return ""
             login = await asyncio.to_thread(self._registries.login, given, reference, trusted=own)
-            async with RegistrySource(reference, login, self._registries.hosts(trusted=own)) as source:
+            async with self._registries.source(reference, login, trusted=own) as source:
                 return sha256((await source.root())[0])
         except VeilError as error:
             log.info("an image tag cannot be resolved here, so each node resolves it itself: %s", error.message)

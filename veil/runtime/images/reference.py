@@ -8,6 +8,7 @@ import re
 from dataclasses import dataclass
 
 from veil.errors import ImageUnavailable
+from veil.outbound.servers import Server
 
 _REPOSITORY = re.compile(r"[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*(?:/[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*)*")
 _TAG = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
@@ -88,6 +89,11 @@ def check_registry(reference: ImageReference) -> None:
             f"image {reference} is on no registry, and was not loaded into this node",
             hint=f"load it there, `veil image load busybox` or an ARCHIVE with `--name {reference}`; or name another image",
         )
+
+
+def server_of(registry: str) -> Server:
+    """Returns the server of a ``host[:port]``. Raises Forbidden."""
+    return Server(re.sub(r":[0-9]+$", "", registry).removeprefix("[").removesuffix("]"))
 
 
 def is_loopback(host: str) -> bool:

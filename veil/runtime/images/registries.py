@@ -5,15 +5,16 @@ what everybody has: images of public registries, without the operator's logins.
 """
 
 import contextlib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from veil.errors import Forbidden, ImageUnavailable
 from veil.outbound.hosts import ANY, Hosts
 from veil.proxies import proxy_for
 from veil.runtime.images.credentials import RegistryLogin, login_for, login_to_use, usable
-from veil.runtime.images.reference import ImageReference
+from veil.runtime.images.known_manifests import KnownManifests
+from veil.runtime.images.reference import ImageReference, server_of
+from veil.runtime.images.registry import RegistrySource
 
 HTTPS_PORT = 443
 
@@ -32,6 +33,11 @@ class Registries:
     logins: Path | None = None
     shared: bool = False
     listed: tuple[str, ...] = ()
+    _known: KnownManifests = field(default_factory=KnownManifests, init=False, compare=False, repr=False)
+
+    def source(self, reference: ImageReference, login: RegistryLogin | None, *, trusted: bool) -> RegistrySource:
+        """Returns the way to an image in its registry. ``login``: see :meth:`login`."""
+        return RegistrySource(reference, login, self.hosts(trusted=trusted), self._known)
 
     def hosts(self, *, trusted: bool) -> Hosts:
         """Returns where registries, and what they refer to, may be."""
@@ -61,8 +67,8 @@ class Registries:
 
     def check(self, reference: ImageReference, *, trusted: bool) -> None:
         """Raises Forbidden where the registry's name leads to addresses that the caller may not have asked. Blocks."""
-        hosts, at = self.hosts(trusted=trusted), urlsplit(reference.endpoint)
-        hosts.check_address(at.hostname or "")
+        hosts, server = self.hosts(trusted=trusted), server_of(reference.endpoint.partition("://")[2])
+        hosts.check_address(server)
         if ANY not in hosts.listed and proxy_for(reference.endpoint) is None:
             with contextlib.suppress(OSError):
-                hosts.addresses_of(at.hostname or "", at.port or HTTPS_PORT)
+                hosts.addresses_of(server, HTTPS_PORT)

@@ -6,21 +6,22 @@ Source: the OCI distribution specification 1.0; Docker's token authentication.
 """
 
 import asyncio
-import json
 import re
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
 from email.utils import parsedate_to_datetime
 from urllib.parse import urljoin, urlsplit
 
-import aiohttp
+import msgspec
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
-from veil.errors import DigestMismatch, Forbidden, ImageUnavailable
+from veil.errors import DigestMismatch, Forbidden, ImageUnavailable, LimitExceeded, RequestFailed, WireInvalid
+from veil.outbound.answers import ServerAnswer
 from veil.outbound.hosts import Hosts
 from veil.outbound.sessions import Requests
 from veil.runtime.images.credentials import RegistryLogin, elsewhere, usable
+from veil.runtime.images.known_manifests import KnownManifests
 from veil.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, MAX_MANIFEST_BYTES, Descriptor, sha256
 from veil.runtime.images.reference import ImageReference, check_registry, is_loopback
 
@@ -32,17 +33,27 @@ BLOB_PAUSE_S = 1.0
 CONNECT_TIMEOUT_S = 10.0
 READ_TIMEOUT_S = 30.0
 MAX_REDIRECTS = 5
-_CHUNK_BYTES = 1 << 20
 PAUSE_MAX_S = 20.0
 """A registry that asks for a longer pause than this before the next request is left alone for now."""
+
+ANSWER_MAX_BYTES = 64 << 10
+"""The largest answer with a token or an error. A token has to fit into a header, and has some 5 KB at most."""
 
 WORDS_MAX_CHARS = 200
 _REFUSED = (401, 403, 404)
 """What may be due to a login. Some registries deny that there is an image for others."""
 
-_NO_REFERRERS = (400, 404, 405, 406)
+_NO_TAG = (403, 404)
+"""What registries answer for a tag that they lack: Artifactory may say 403."""
+
+_NO_REFERRERS = (*_NO_TAG, 400, 405, 406)
 """What registries answer that do not know the referrers API; the specification says 404."""
 
+_NO_HEAD = (400, 401, 403, 404, 405, 501)
+"""After these answers to a HEAD, a GET finds out more: the registry may not know HEAD, and has no body for its reason."""
+
+_ACCEPT = {"Accept": ", ".join((*MANIFEST_TYPES, *INDEX_TYPES))}
+_DIGEST_HEADER = "Docker-Content-Digest"
 _SCHEME = re.compile(r"(?:^|,)\s*(\w+)\s+(?=\w+=)")
 _FIELD = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s",]+))')
 
@@ -55,27 +66,39 @@ class _TryAgain(Exception):
         self.after_s = after_s
 
 
+class _Token(msgspec.Struct):
+    token: str | None = None
+    access_token: str | None = None
+
+
+class _Error(msgspec.Struct):
+    code: str | int | None = None
+    message: str | None = None
+
+
+class _Errors(msgspec.Struct):
+    errors: list[_Error]
+
+
 class RegistrySource:
     """One image of one registry, which is in ``hosts`` with all that it refers to. Use as ``async with``."""
 
-    def __init__(self, reference: ImageReference, login: RegistryLogin | None, hosts: Hosts) -> None:
+    def __init__(
+        self, reference: ImageReference, login: RegistryLogin | None, hosts: Hosts, known: KnownManifests | None = None
+    ) -> None:
         self._reference = reference
-        self._hosts = hosts
+        self._known = known or KnownManifests()
         self._login = usable(login)
         self._elsewhere = elsewhere(login)
         self._authorization = ""
-        self._requests: Requests | None = None
+        self._requests = Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S)
 
     async def __aenter__(self) -> "RegistrySource":
         check_registry(self._reference)
-        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=READ_TIMEOUT_S)
-        plain = {"Accept-Encoding": "identity"}  # digests are of what was stored, and some registries pack all that they send
-        self._requests = Requests(self._hosts, timeout=timeout, auto_decompress=False, headers=plain)
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        assert self._requests is not None
-        await self._requests.__aexit__()
+        await self._requests.close()
 
     async def root(self) -> tuple[bytes, str]:
         raw, media_type = await self._manifest(self._reference.wanted)
@@ -88,13 +111,17 @@ class RegistrySource:
     async def document(self, descriptor: Descriptor) -> bytes:
         return (await self._manifest(descriptor.digest))[0]
 
-    async def optional(self, name: str, *, kind: str = "manifests") -> bytes | None:
-        """Returns the manifest with this tag or digest, or with ``kind="referrers"`` the index of what refers to it.
+    async def optional(self, name: str) -> bytes | None:
+        """Returns the manifest with this tag or digest; None if the registry has none. Not yet verified."""
+        return (await self._manifest(name, absent=(404,)))[0] or None
 
-        None if the registry has none. Not yet verified.
-        """
-        raw, _ = await self._manifest(name, kind=kind, absent=_NO_REFERRERS if kind == "referrers" else (404,))
-        return raw or None
+    async def attached(self, tag: str) -> bytes | None:
+        """Returns the manifest under a tag that most images lack; None also if the registry refuses it. Not yet verified."""
+        return (await self._manifest(tag, absent=_NO_TAG))[0] or None
+
+    async def referrers(self, digest: str) -> bytes | None:
+        """Returns the index of what refers to a manifest; None if the registry gives no such lists. Not yet verified."""
+        return (await self._manifest(digest, kind="referrers", absent=_NO_REFERRERS))[0] or None
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
         """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""
@@ -107,20 +134,24 @@ class RegistrySource:
                         done += len(chunk)
                         yield chunk
                 return
-            except (aiohttp.ClientError, TimeoutError, _TryAgain) as error:
+            except (RequestFailed, TimeoutError, _TryAgain) as error:
                 in_vain = in_vain + 1 if done == before else 0
                 if in_vain == ATTEMPTS:
                     raise self._unavailable(f"blob {descriptor.digest}: {error or type(error).__name__}") from error
                 await asyncio.sleep(max(error.after_s if isinstance(error, _TryAgain) else 0.0, BLOB_PAUSE_S * in_vain))
+            except LimitExceeded as error:
+                raise DigestMismatch(
+                    f"blob {descriptor.digest} is longer than its {descriptor.size_bytes} bytes", hint="do not use this registry"
+                ) from error
             except Forbidden as error:
                 raise self._forbidden(error) from error
 
     async def _rest(self, descriptor: Descriptor, done: int) -> AsyncGenerator[bytes, None]:
         """All but the first ``done`` bytes, also from a registry that can only begin anew."""
         headers = {"Range": f"bytes={done}-"} if done else {}
-        async with self._get(f"/v2/{self._reference.repository}/blobs/{descriptor.digest}", headers) as response:
+        async with self._ask("GET", f"/v2/{self._reference.repository}/blobs/{descriptor.digest}", headers) as response:
             known = done if response.status == 200 else 0
-            async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
+            async for chunk in response.chunks(max_bytes=descriptor.size_bytes - done + known):
                 if len(chunk) > known:
                     yield chunk[known:]
                 known = max(0, known - len(chunk))
@@ -128,35 +159,48 @@ class RegistrySource:
     async def _manifest(self, wanted: str, *, kind: str = "manifests", absent: Sequence[int] = ()) -> tuple[bytes, str]:
         """Empty if the status is one of ``absent``."""
         path = f"/v2/{self._reference.repository}/{kind}/{wanted}"
-        accept = {"Accept": ", ".join((*MANIFEST_TYPES, *INDEX_TYPES))}
         try:
             async for attempt in AsyncRetrying(
                 stop=stop_after_attempt(ATTEMPTS),
                 wait=_pause_s,
-                retry=retry_if_exception_type((aiohttp.ClientError, TimeoutError, _TryAgain)),
+                retry=retry_if_exception_type((RequestFailed, TimeoutError, _TryAgain)),
                 reraise=True,
             ):
                 with attempt:
-                    async with self._get(path, accept, absent) as response:
-                        if response.status in absent:
-                            return b"", ""
-                        raw = await _read_bounded(response.content, MAX_MANIFEST_BYTES)
-                        return raw, response.headers.get("Content-Type", "").split(";")[0]
-        except (aiohttp.ClientError, TimeoutError, _TryAgain) as error:
+                    return await self._unchanged(path) or await self._fetched(path, absent)
+        except LimitExceeded as error:
+            raise ImageUnavailable(f"a manifest of over {MAX_MANIFEST_BYTES} bytes", hint="this image cannot be used") from error
+        except (RequestFailed, TimeoutError, _TryAgain) as error:
             raise self._unavailable(str(error) or type(error).__name__) from error
         except Forbidden as error:
             raise self._forbidden(error) from error
         raise AssertionError("AsyncRetrying ends by return or raise")
 
+    async def _unchanged(self, path: str) -> tuple[bytes, str] | None:
+        """Returns the manifest that came from ``path`` before, if the registry says that it would send the same."""
+        if (known := self._known.get(self._reference.endpoint + path)) is None:
+            return None
+        async with self._ask("HEAD", path, _ACCEPT, _NO_HEAD) as response:
+            return known if response.status == 200 and response.headers.get(_DIGEST_HEADER) == sha256(known[0]) else None
+
+    async def _fetched(self, path: str, absent: Sequence[int]) -> tuple[bytes, str]:
+        async with self._ask("GET", path, _ACCEPT, absent) as response:
+            if response.status in absent:
+                return b"", ""
+            raw = await response.read(max_bytes=MAX_MANIFEST_BYTES)
+        media_type = response.headers.get("Content-Type", "").split(";")[0]
+        if response.headers.get(_DIGEST_HEADER) == sha256(raw):
+            self._known.put(self._reference.endpoint + path, raw, media_type)
+        return raw, media_type
+
     @asynccontextmanager
-    async def _get(
-        self, path: str, headers: Mapping[str, str], also: Sequence[int] = ()
-    ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """GET with a token if the registry asks for one, through redirects; yields a 200, a status in ``also``, or a 206 to who
-        asked for a part."""
+    async def _ask(
+        self, method: str, path: str, headers: Mapping[str, str], also: Sequence[int] = ()
+    ) -> AsyncIterator[ServerAnswer]:
+        """Asks with a token if one is wanted, through redirects; yields a 200, a status in ``also``, or a 206 for a part."""
         url, renewed = self._reference.endpoint + path, False
         for _ in range(MAX_REDIRECTS + 2):
-            async with self._request(url, headers) as response:
+            async with self._request(method, url, headers) as response:
                 if response.status == 401 and not renewed:
                     renewed = True  # a token may have ended since the last request
                     await self._authenticate(response.headers.getall("WWW-Authenticate", []))
@@ -174,15 +218,16 @@ class RegistrySource:
                     raise _TryAgain(words, after_s)
         raise self._unavailable(f"over {MAX_REDIRECTS} redirects")
 
-    def _request(self, url: str, headers: Mapping[str, str]) -> "aiohttp.client._RequestContextManager":
-        assert self._requests is not None
+    def _request(self, method: str, url: str, headers: Mapping[str, str]) -> AbstractAsyncContextManager[ServerAnswer]:
         own = urlsplit(url).netloc == urlsplit(self._reference.endpoint).netloc
         token = {"Authorization": self._authorization} if self._authorization and own else {}
-        return self._requests.request("GET", url, headers={**headers, **token})
+        return self._requests.request(method, url, headers={**headers, **token})
 
     def _redirected(self, url: str, location: str) -> str:
-        target = urljoin(url, location)
-        parts = urlsplit(target)
+        try:
+            parts = urlsplit(target := urljoin(url, location))
+        except ValueError as error:
+            raise self._unavailable("redirected to what is not a URL") from error
         if parts.scheme != "https" and not (parts.scheme == "http" and url.startswith("http:") and is_loopback(parts.netloc)):
             raise self._unavailable(f"redirected to {parts.scheme}://{parts.netloc}, which is not safe")
         return target
@@ -204,7 +249,6 @@ class RegistrySource:
 
     async def _token(self, realm: str, fields: dict[str, str]) -> str:
         """Docker's token authentication; with an identity token OAuth 2's refresh."""
-        assert self._requests is not None
         login = self._login
         if login is not None and (refresh := login.identity_token.reveal().decode()):
             form = {**fields, "grant_type": "refresh_token", "refresh_token": refresh, "client_id": "veil"}
@@ -216,9 +260,12 @@ class RegistrySource:
             if response.status != 200:
                 whose = "anonymous" if login is None else f"of {login.words}"
                 raise self._unavailable(f"no token {whose}: status {response.status}{self._elsewhere}")
-            answer = await response.json(content_type=None)
-        token = str(answer.get("token") or answer.get("access_token") or "")
-        if not token:
+            try:
+                answer = await response.decode(_Token, max_bytes=ANSWER_MAX_BYTES)
+            except (LimitExceeded, WireInvalid) as error:
+                raise self._unavailable(f"no token, but {error.message}") from error
+        token = answer.token or answer.access_token
+        if not token or not token.isprintable():
             raise self._unavailable("no token in the answer to the login")
         return token
 
@@ -259,25 +306,16 @@ def _seconds(text: str) -> float:
         return 0.0
 
 
-async def _own_words(response: aiohttp.ClientResponse) -> str:
+async def _own_words(response: ServerAnswer) -> str:
     """What the registry itself says, if it says it as the specification has it."""
     try:
-        (first, *_) = json.loads(await response.content.read(8 * WORDS_MAX_CHARS))["errors"]
-        said = " ".join(str(first.get("message") or first["code"]).split())
-    except (ValueError, KeyError, TypeError, AttributeError, aiohttp.ClientError, TimeoutError):
+        (first, *_) = (await response.decode(_Errors, max_bytes=ANSWER_MAX_BYTES)).errors
+    except (ValueError, LimitExceeded, WireInvalid, RequestFailed, TimeoutError):
         return ""
-    return f": {said[:WORDS_MAX_CHARS]}"
+    said = " ".join(str(first.message or first.code or "").split())
+    return f": {said[:WORDS_MAX_CHARS]}" if said else ""
 
 
 def _words(status: int, host: str) -> str:
     said = {401: "requires a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
     return f"{host} {said.get(status, 'fails' if status >= 500 else 'returns no image')} (status {status})"
-
-
-async def _read_bounded(stream: aiohttp.StreamReader, max_bytes: int) -> bytes:
-    data = bytearray()
-    async for chunk in stream.iter_chunked(_CHUNK_BYTES):
-        data += chunk
-        if len(data) > max_bytes:
-            raise ImageUnavailable(f"a manifest of over {max_bytes} bytes", hint="this image cannot be used")
-    return bytes(data)

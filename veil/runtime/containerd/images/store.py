@@ -27,7 +27,6 @@ from veil.runtime.images.oci import Descriptor, ImageSource, Manifest, resolve
 from veil.runtime.images.pull_policy import ASK_TIMEOUT_S, PullPolicy, asks_again, never_pulled
 from veil.runtime.images.reference import ImageReference, parse_reference
 from veil.runtime.images.registries import Registries
-from veil.runtime.images.registry import RegistrySource
 from veil.runtime.ports import Image as NamedImage
 
 log = logging.getLogger(__name__)
@@ -130,7 +129,7 @@ class ContainerdImages:
         """What the registry has now, unless that is ``here``."""
         full, own = str(reference), usable(login)
         used = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
-        async with RegistrySource(reference, used, self._registries.hosts(trusted=trusted)) as source:
+        async with self._registries.source(reference, used, trusted=trusted) as source:
             try:
                 async with asyncio.timeout(ask_timeout_s):
                     manifest = await resolve(source, full)
