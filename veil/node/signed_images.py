@@ -117,7 +117,8 @@ class SignedImages:
 
     def _signer(self, one: TrustedSigner) -> ImageSigner:
         root = self._roots.get(one.trusted_root, b"")
-        return ImageSigner(name=one.name, key=one.key, issuer=one.issuer, subject=one.subject, trusted_root=root)
+        subject, caller = one.subject_and_caller
+        return ImageSigner(name=one.name, key=one.key, issuer=one.issuer, subject=subject, trusted_root=root, caller=caller)
 
     def _lacks_root(self, one: TrustedSigner) -> bool:
         return not one.key and one.trusted_root not in self._roots

@@ -84,6 +84,7 @@ def signer_options(signer: ImageSigner) -> list[str]:
         "--trusted-root=root.json",
         f"--certificate-identity={signer.subject}",
         f"--certificate-oidc-issuer={signer.issuer}",
+        *([f"--certificate-github-workflow-repository={signer.repository}"] if signer.repository else []),
         *([] if "tlogs" in parts else ["--insecure-ignore-tlog", "--use-signed-timestamps"]),
         *([] if "ctlogs" in parts else ["--insecure-ignore-sct"]),
     ]

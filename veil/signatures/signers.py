@@ -1,13 +1,14 @@
 """Says whose signatures count: a cosign key, or an identity of sigstore with the trusted root that vouches for it."""
 
 import json
+import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
 
 from veil.errors import ConfigInvalid
-from veil.wire.signers import IDENTITY_MAX_CHARS, key_fingerprint
+from veil.wire.signers import IDENTITY_MAX_CHARS, REPOSITORY, key_fingerprint, workflow_repository, written_subject
 
 FILE_MAX_BYTES = 256 << 10
 """The largest key, identity or trusted root. Sigstore's public root has some 7 KB."""
@@ -26,11 +27,23 @@ class ImageSigner:
     issuer: str = ""
     subject: str = ""
     trusted_root: bytes = field(default=b"", repr=False)
+    caller: str = ""
+    """The repository that calls the GitHub workflow ``subject``; empty for the workflow's own."""
+
+    @property
+    def repository(self) -> str:
+        """Returns the repository whose runs count; empty unless the subject is a GitHub workflow.
+
+        Every repository that calls a reusable workflow gets certificates with that workflow as the subject.
+        """
+        return self.caller or workflow_repository(self.subject)
 
     @property
     def words(self) -> str:
         """Returns how a message names the signer."""
-        return f"{self.name} (key {key_fingerprint(self.key)})" if self.key else f"{self.name} ({self.subject} at {self.issuer})"
+        if self.key:
+            return f"{self.name} (key {key_fingerprint(self.key)})"
+        return f"{self.name} ({written_subject(self.subject, self.caller)} at {self.issuer})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +58,7 @@ def read_signer(path: Path) -> ImageSigner:
     """Returns the signer in a file, named as the file without its suffix. Blocks. Raises ConfigInvalid.
 
     The file is a public key, or YAML with ``issuer``, ``subject`` and ``trustedRoot``, a path from the file's folder.
+    It may have a ``repository`` too.
     """
     content = _read(path)
     if b"-----BEGIN" in content:
@@ -53,10 +67,10 @@ def read_signer(path: Path) -> ImageSigner:
         fields = yaml.safe_load(content)
     except yaml.YAMLError:
         fields = None
-    if not isinstance(fields, dict) or fields.keys() != set(_IDENTITY_FIELDS):
+    if not isinstance(fields, dict) or fields.keys() - {"repository"} != set(_IDENTITY_FIELDS):
         raise ConfigInvalid(f"{path} names no signer", hint=_SIGNER_HINT)
     issuer, subject, root = (str(fields[name] or "") for name in _IDENTITY_FIELDS)
-    return identity_signer(path.stem, issuer, subject, path.parent / root)
+    return identity_signer(path.stem, issuer, subject, path.parent / root, str(fields.get("repository") or ""))
 
 
 def key_signer(name: str, path: Path) -> ImageSigner:
@@ -74,9 +88,16 @@ def key_signer(name: str, path: Path) -> ImageSigner:
     return ImageSigner(name=name, key=key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode())
 
 
-def identity_signer(name: str, issuer: str, subject: str, trusted_root: Path) -> ImageSigner:
+def identity_signer(name: str, issuer: str, subject: str, trusted_root: Path, repository: str = "") -> ImageSigner:
     """Returns the signer whom the authorities in the file ``trusted_root`` know by these names. Blocks. Raises ConfigInvalid."""
-    if not all(text.strip() and text.isprintable() and len(text) <= IDENTITY_MAX_CHARS for text in (issuer, subject)):
+    if repository and not (workflow_repository(subject) and re.fullmatch(REPOSITORY, repository)):
+        raise ConfigInvalid(
+            f"signer {name} cannot have the repository {repository!r}",
+            hint="write it as OWNER/NAME, and only for a subject that is a GitHub workflow",
+        )
+    caller = "" if repository == workflow_repository(subject) else repository
+    lines = issuer, written_subject(subject, caller)
+    if not all(text.strip() and text.isprintable() and len(text) <= IDENTITY_MAX_CHARS for text in lines):
         raise ConfigInvalid(
             f"signer {name} needs an issuer and a subject, each one line of up to {IDENTITY_MAX_CHARS} characters",
             hint="write both exactly as the signing certificate has them",
@@ -87,7 +108,7 @@ def identity_signer(name: str, issuer: str, subject: str, trusted_root: Path) ->
             f"{trusted_root} is not a trusted root with a certificate authority, and a log or a time stamp authority",
             hint="`cosign trusted-root create` writes one",
         )
-    return ImageSigner(name=name, issuer=issuer, subject=subject, trusted_root=content)
+    return ImageSigner(name=name, issuer=issuer, subject=subject, trusted_root=content, caller=caller)
 
 
 def root_parts(trusted_root: bytes) -> frozenset[str]:

@@ -14,7 +14,7 @@ KEPT_MAX = 4096
 class VerifiedImages:
     """Keeps what cosign has verified in ``folder``. An ``image`` is a repository with a digest.
 
-    A signer counts by its key, or by its identity and root: another signer under the same name inherits nothing.
+    A signer counts by its key, or by its identity, repository and root: another signer under the same name inherits nothing.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -38,5 +38,5 @@ class VerifiedImages:
 
     def _path(self, image: str, signer: ImageSigner) -> Path:
         root = hashlib.sha256(signer.trusted_root).hexdigest()
-        fact = json.dumps([image, signer.key, signer.issuer, signer.subject, root])
+        fact = json.dumps([image, signer.key, signer.issuer, signer.subject, root, *filter(None, [signer.repository])])
         return self._folder / hashlib.sha256(fact.encode()).hexdigest()

@@ -1,6 +1,7 @@
 """Describes a signer of images as the cluster's policy holds it."""
 
 import hashlib
+import re
 from typing import Annotated
 
 from msgspec import Meta
@@ -15,6 +16,10 @@ IDENTITY_MAX_CHARS = 512
 
 SIGNER_NAME = r"^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?\Z"
 
+REPOSITORY = r"[A-Za-z0-9_.-]+/[A-Za-z0-9_.-]+"
+_WORKFLOW = re.compile(r"https://[^/]+/([^/]+/[^/]+)/\.github/workflows/")
+_CALLED_BY = " called by "
+
 
 class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
     """Has either a ``key`` in PEM, or an ``issuer``, a ``subject`` and the SHA-256 of a ``trusted_root``.
@@ -26,7 +31,14 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
     key: str = ""
     issuer: Annotated[str, Meta(max_length=IDENTITY_MAX_CHARS)] = ""
     subject: Annotated[str, Meta(max_length=IDENTITY_MAX_CHARS)] = ""
+    """As :func:`written_subject` gives it."""
     trusted_root: Annotated[bytes, Meta(max_length=32)] = b""
+
+    @property
+    def subject_and_caller(self) -> tuple[str, str]:
+        """Returns the arguments of :func:`written_subject`."""
+        subject, _, caller = self.subject.partition(_CALLED_BY)
+        return (subject, caller) if workflow_repository(subject) else (self.subject, "")
 
     @property
     def shown(self) -> dict[str, str]:
@@ -34,7 +46,23 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
         if self.key:
             return {"name": self.name, "key": self.key, "fingerprint": key_fingerprint(self.key)}
         root = f"sha256:{self.trusted_root.hex()}"
-        return {"name": self.name, "issuer": self.issuer, "subject": self.subject, "trustedRoot": root}
+        subject, caller = self.subject_and_caller
+        shown = {"name": self.name, "issuer": self.issuer, "subject": subject, "trustedRoot": root}
+        return shown | ({"repository": repository} if (repository := caller or workflow_repository(subject)) else {})
+
+
+def workflow_repository(subject: str) -> str:
+    """Returns ``owner/name`` of the repository that holds the GitHub workflow ``subject``; empty for any other subject."""
+    return found[1] if (found := _WORKFLOW.match(subject)) else ""
+
+
+def written_subject(subject: str, caller: str) -> str:
+    """Returns a subject together with the other repository that calls this workflow, if there is one.
+
+    No certificate has such a subject, because a URI has no blank. So a node that knows no callers accepts nothing for this
+    signer, and still reads the policy's other signers, which a new field would prevent.
+    """
+    return f"{subject}{_CALLED_BY}{caller}" if caller else subject
 
 
 def key_fingerprint(key: str) -> str:

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat, load_pem_public_key
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+CALLER = x509.ObjectIdentifier("1.3.6.1.4.1.57264.1.5")
 OIDC_ISSUER = x509.ObjectIdentifier("1.3.6.1.4.1.57264.1.1")
 JSON = {"Content-Type": "application/json"}
 STAMPS = """\
@@ -84,13 +85,15 @@ class Authorities:
 
     def _leaf(self, authorization: str, key: bytes) -> str:
         claims = json.loads(base64.urlsafe_b64decode(authorization.split(".")[1] + "=="))
+        caller = claims["repository"]
         return self._issue(
             x509.Name([]),
             load_pem_public_key(key),
-            x509.SubjectAlternativeName([x509.RFC822Name(claims["email"])]),
+            x509.SubjectAlternativeName([(x509.UniformResourceIdentifier if caller else x509.RFC822Name)(claims["email"])]),
             x509.ExtendedKeyUsage([ExtendedKeyUsageOID.CODE_SIGNING]),
             _usage(signs_certificates=False),
             x509.UnrecognizedExtension(OIDC_ISSUER, claims["iss"].encode()),
+            *([x509.UnrecognizedExtension(CALLER, caller.encode())] if caller else []),
         )
 
     def _issue(self, name: x509.Name, key: Any, *extensions: x509.ExtensionType) -> str:

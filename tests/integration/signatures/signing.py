@@ -92,9 +92,10 @@ class SigningSite:
         how = self._configured() if bundle else (*self._as_cosign_2(), "--tlog-upload=false")
         self.cosign(*verb, "--yes", f"--key={key}.key", *how, self.image(digest))
 
-    def sign_as(self, digest: str, subject: str, *, bundle: bool, logged: bool = False) -> None:
-        """Signs without a key. The time is proven by the log if ``logged``, else by a time stamp."""
+    def sign_as(self, digest: str, subject: str, *, bundle: bool, logged: bool = False, caller: str = "") -> None:
+        """Signs without a key; with ``caller`` as a workflow. The log proves the time if ``logged``, else a time stamp."""
         claims = {"iss": ISSUER, "sub": subject, "email": subject, "email_verified": True, "exp": int(time.time()) + 3600}
+        claims["repository"] = caller
         parts = (json.dumps({"alg": "RS256"}).encode(), json.dumps(claims).encode(), b"unchecked")
         token = ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in parts)
         url = f"http://{self.address}"

@@ -122,6 +122,32 @@ async def test_an_identity_needs_its_subject_its_issuer_and_its_root(
     assert await verifier.verify(image, (*wrong, ann)) == SignatureVerdict(ann)
 
 
+@both_ways
+@pytest.mark.parametrize("caller", ["example/shop", "stranger/other"])
+async def test_a_workflow_signs_for_one_repository(
+    site: SigningSite, verifier: SignatureVerifier, archive: Path, bundle: bool, caller: str
+) -> None:
+    image, workflow = named(site, "1", site.push(archive, "1")), "https://github.com/example/shop/.github/workflows/a.yml@v1"
+    site.sign_as(image.digest, workflow, bundle=bundle, caller=caller)
+    signers = [identity_signer("ci", ISSUER, workflow, site.trusted_root(), one) for one in ("", "stranger/other")]
+    right, wrong = signers if caller == "example/shop" else reversed(signers)
+    assert await verifier.verify(image, (right,)) == SignatureVerdict(right)
+    assert await verifier.verify(image, (wrong,)) == OTHERS
+
+
+@pytest.mark.parametrize("has_referrers", [True, False])
+async def test_a_registry_that_says_403_for_what_it_lacks(
+    site: SigningSite, verifier: SignatureVerifier, archive: Path, monkeypatch: pytest.MonkeyPatch, has_referrers: bool
+) -> None:
+    site.has_referrers, answer, signers = has_referrers, site.answer, (keyed(site),)
+    site.sign(digest := site.push(archive, "1"), "release", bundle=True)
+    monkeypatch.setattr(site, "answer", lambda *asked: (403, {}, b"") if (found := answer(*asked))[0] == 404 else found)
+    assert (await verifier.verify(named(site, "1", digest), signers)).signer
+    assert await verifier.verify(named(site, "2", site.push(archive, "2")), signers) == UNSIGNED
+    refused = await verifier.verify(named(site, sha256(b""), sha256(b"")), signers)
+    assert (refused.is_final, "403" in refused.why) == (False, True), "an image that is refused itself may be signed"
+
+
 async def test_what_passed_needs_no_registry_after_a_restart(
     site: SigningSite, verifier: SignatureVerifier, archive: Path, tmp_path: Path
 ) -> None:

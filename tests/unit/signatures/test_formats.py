@@ -1,6 +1,7 @@
 """What counts as a signer's file, and which stored signatures reach cosign."""
 
 import base64
+import hashlib
 import json
 from pathlib import Path
 
@@ -8,6 +9,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
+from veil.cli.registry.signers import _signer
 from veil.errors import ConfigInvalid
 from veil.signatures import verified
 from veil.signatures.bundles import SIGNS_IMAGE, referring_bundle, tagged_bundle
@@ -15,6 +17,7 @@ from veil.signatures.cosign import signer_options
 from veil.signatures.signers import ImageSigner, read_signer
 
 PAIR = ec.generate_private_key(ec.SECP256R1())
+WORKFLOW = "https://github.com/example/tools/.github/workflows/a.yml@v1"
 IDENTITY = "issuer: https://login.example.org\nsubject: ann@example.org\ntrustedRoot: root.json\n"
 
 
@@ -82,3 +85,27 @@ def test_the_memory_of_verified_images_is_bounded(tmp_path: Path, monkeypatch: p
     for image in "abc":
         kept.add(image, signer)
     assert sum(kept.has(image, signer) for image in "abc") == 2
+
+
+def test_only_a_workflow_has_a_repository(tmp_path: Path) -> None:
+    def read(subject: str, more: str = "") -> ImageSigner:
+        (tmp_path / "ci.yaml").write_text(IDENTITY.replace("ann@example.org", subject) + more)
+        return read_signer(tmp_path / "ci.yaml")
+
+    (path := tmp_path / "root.json").write_bytes(root("certificateAuthorities", "tlogs"))
+    own, called = read(WORKFLOW), read(WORKFLOW, "repository: example/shop")
+    assert (read("ann").repository, own.repository, called.repository) == ("", "example/tools", "example/shop")
+    assert read(WORKFLOW, "repository: example/tools") == own
+    assert own.words == f"ci ({WORKFLOW} at {own.issuer})" != called.words, "a dataset's runs are on record by these words"
+    options = {"issuer": own.issuer, "subject": WORKFLOW, "trusted_root": str(path), "repository": "example/shop"}
+    assert _signer("ci", options, False, False) == called
+    for subject, repository in (("ann", "example/shop"), (WORKFLOW, "example/*"), (WORKFLOW, "a/" + "b" * 500)):
+        with pytest.raises(ConfigInvalid, match="signer ci"):
+            read(subject, f"repository: {repository}")
+
+
+@pytest.mark.parametrize(("subject", "counts"), [("ann@example.org", True), (WORKFLOW, False)])
+def test_what_was_verified_without_a_repository(tmp_path: Path, subject: str, counts: bool) -> None:
+    fact = json.dumps(["image", "", "i", subject, hashlib.sha256(b"").hexdigest()])
+    (tmp_path / hashlib.sha256(fact.encode()).hexdigest()).touch()
+    assert verified.VerifiedImages(tmp_path).has("image", ImageSigner(name="ci", issuer="i", subject=subject)) == counts

@@ -1,6 +1,7 @@
 """Which rules about signers a node applies, what it declines, and what the policy may say."""
 
 import asyncio
+from itertools import pairwise
 from pathlib import Path
 
 import cbor2
@@ -13,6 +14,7 @@ from veil.cli.registry.signers import with_signer
 from veil.errors import ConfigInvalid, InvalidInput, MeshUnavailable, NotFound
 from veil.node.signed_images import DECLINED_FOR_S, SignedImages
 from veil.signatures.signers import ImageSigner
+from veil.signatures.verifier import ASK_AGAIN_MAX_S, ASK_AGAIN_S, ImageToVerify
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.codec import canonical, sha256
 from veil.wire.policy import NEW_CLUSTER, changed, read_policy, write_policy
@@ -125,3 +127,33 @@ def test_the_last_signer_goes_only_on_purpose() -> None:
     with pytest.raises(ConfigInvalid, match="last signer"):
         with_signer(policy, "ann", None)
     assert with_signer(policy, "ann", None, every=True) == NEW_CLUSTER
+
+
+@pytest.mark.parametrize(("caller", "repository"), [("", "example/tools"), ("example/shop", "example/shop")])
+async def test_a_workflows_repository_reaches_the_nodes(
+    world: World, verifier: TableVerifier, caller: str, repository: str
+) -> None:
+    workflow = "https://github.com/example/tools/.github/workflows/a.yml@v1"
+    signer = ImageSigner(name="ci", issuer="i", subject=workflow, trusted_root=b"root", caller=caller)
+    content = write_policy(with_signer(NEW_CLUSTER, "ci", signer))
+    ((tag, _, _, _, subject, _),) = cbor2.loads(content)[1]["!signers"]
+    assert (tag, subject == workflow) == ("veil/trusted-signer.1", not caller), "older nodes read it, and trust no more"
+    (trusted,) = read_policy(content).signers
+    assert (trusted.shown["subject"], trusted.shown["repository"]) == (workflow, repository)
+    verifier.signed, signed = {(DIGEST, signer)}, signed_images(world, verifier)
+    trust(world, trusted)
+    await world.far.put(b"root")
+    await signed.sync()
+    assert (await judged(signed)).reason == ""
+
+
+async def test_a_lasting_refusal_is_checked_less_and_less_often(verifier: TableVerifier, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked_s: list[float] = []
+    verify, loop = verifier.verify, asyncio.get_running_loop()
+    monkeypatch.setattr(verifier, "verify", lambda *question: asked_s.append(loop.time()) or verify(*question))
+    for _ in range(250):
+        verifier.known(ImageToVerify(REQUEST.image, DIGEST), (ANN,))
+        await asyncio.sleep(10)
+    pauses_s = [round(after - before) for before, after in pairwise(asked_s)]
+    assert pauses_s == sorted(pauses_s)
+    assert (pauses_s[:4], pauses_s[-2:]) == ([ASK_AGAIN_S] * 4, [ASK_AGAIN_MAX_S] * 2)
