@@ -5,16 +5,15 @@ their logins. So a stranger's images come only from registries that are known by
 """
 
 import json
-from collections.abc import Collection, Iterable
-from ipaddress import ip_address, ip_network
-from urllib.parse import urlsplit
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.errors import Forbidden
-from veil.outbound.hosts import ANY
+from veil.outbound.hosts import Hosts
 from veil.runtime.images.credentials import usable
 from veil.runtime.images.pull_policy import PullPolicy, asks_again
-from veil.runtime.images.reference import DOCKER_HUB, ImageReference, has_registry, parse_reference
+from veil.runtime.images.reference import DOCKER_HUB, ImageReference, has_registry, parse_reference, server_of
 
 PUBLIC_REGISTRIES = frozenset(
     {
@@ -30,26 +29,22 @@ def is_open_to_all(registry: str, listed: Collection[str]) -> bool:
 
     No name is resolved, because the kubelet would resolve it again and could get another address.
     """
-    if registry in PUBLIC_REGISTRIES or ANY in listed:
-        return True
+    return registry in PUBLIC_REGISTRIES or is_listed(registry, listed)
+
+
+def is_listed(registry: str, listed: Collection[str]) -> bool:
+    """True if ``listed``, VEIL_REGISTRY_HOSTS, has the ``host[:port]``."""
     try:
-        host = (urlsplit(f"//{registry}").hostname or "").rstrip(".")
-    except ValueError:
+        return Hosts(tuple(listed)).lists(server_of(registry))
+    except Forbidden:
         return False
-    return any(_is_listed(host, entry.lower().rstrip(".")) for entry in listed)
 
 
-def _is_listed(host: str, entry: str) -> bool:
-    try:
-        return ip_address(host) in ip_network(entry, strict=False)
-    except ValueError:
-        return host.endswith(entry[1:]) if entry.startswith("*.") else host == entry
-
-
-def image_of(planned: Planned, *, own: bool) -> dict[str, str]:
+def image_of(planned: Planned, pins: Mapping[ImageReference, str], *, own: bool) -> dict[str, str]:
     """Returns a container's ``image`` and ``imagePullPolicy``. The name is complete, so that no machine searches for it."""
     reference = parse_reference(planned.spec.image)
-    return {"image": str(reference), "imagePullPolicy": _policy(reference, planned.pull, own=own).value}
+    pinned = replace(reference, digest=pins.get(reference, reference.digest))
+    return {"image": str(pinned), "imagePullPolicy": _policy(reference, planned.pull, own=own).value}
 
 
 def _policy(reference: ImageReference, asked: PullPolicy | None, *, own: bool) -> PullPolicy:
