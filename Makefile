@@ -70,6 +70,8 @@ lint: setup ## ruff, mypy strict, the layers
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
+	@! grep -rnE --include='*.py' '\.is_(global|private|reserved|site_local)\b' veil controllers \
+		|| { echo 'import the functions of veil.outbound.inside: it alone defines which addresses are inside'; exit 1; }
 
 unit: setup ## all logic in virtual time, long simulations too
 	@$(SUITE) unit long

@@ -15,6 +15,7 @@ from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.secret import S3Place, SftpPlace
 from veil.errors import Forbidden
 from veil.outbound.hosts import Hosts
+from veil.outbound.servers import Server
 
 INSIDE = ("127.0.0.1", 3128)
 """Where restic finds the relay in its own network."""
@@ -103,7 +104,7 @@ class RepositoryRelay:
     async def _connect(self, name: str) -> _Streams:
         port, why = self._place.port, "it has no address"
         try:
-            addresses = await asyncio.to_thread(self._hosts.addresses_of, name, port)
+            addresses = await asyncio.to_thread(self._hosts.addresses_of, Server(name), port)
         except Forbidden as refusal:
             raise BackupFailed(BackupReason.FORBIDDEN, refusal.message, hint=refusal.hint) from refusal
         except OSError as error:

@@ -32,6 +32,7 @@ _FILE = click.Path(dir_okay=False, path_type=Path)
 @click.option("--key", type=_FILE, help="a public key of cosign")
 @click.option("--issuer", help="an identity's OIDC issuer, such as https://token.actions.githubusercontent.com")
 @click.option("--subject", help="an identity's e-mail address or URI, exactly as its certificates have it")
+@click.option("--repository", help="OWNER/NAME of the repository that calls the GitHub workflow in --subject; by default its own")
 @click.option("--trusted-root", type=_FILE, help="the trusted_root.json of the sigstore that vouches for the identity")
 @click.option("--remove", is_flag=True, help="remove the signer NAME")
 @click.option("--any", "every", is_flag=True, help="with --remove of the last signer: allow unsigned images again")
@@ -86,8 +87,8 @@ def _signer(name: str, given: dict[str, str], remove: bool, every: bool) -> "Ima
         return None
     if not remove and not every and given.keys() == {"key"}:
         return key_signer(name, Path(given["key"]))
-    if not remove and not every and given.keys() == {"issuer", "subject", "trusted_root"}:
-        return identity_signer(name, given["issuer"], given["subject"], Path(given["trusted_root"]))
+    if not remove and not every and given.keys() - {"repository"} == {"issuer", "subject", "trusted_root"}:
+        return identity_signer(name, given["issuer"], given["subject"], Path(given["trusted_root"]), given.get("repository", ""))
     raise ConfigInvalid("which signer?", hint="give --key, or all of --issuer, --subject and --trusted-root, or --remove")
 
 
@@ -96,12 +97,13 @@ def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None"
     from veil.errors import ConfigInvalid, LimitExceeded, NotFound
     from veil.wire.codec import sha256
     from veil.wire.policy import changed
-    from veil.wire.signers import SIGNERS_MAX, TrustedSigner
+    from veil.wire.signers import SIGNERS_MAX, TrustedSigner, written_subject
 
     kept = [one for one in policy.signers if one.name != name]
     if signer is not None:
         root = sha256(signer.trusted_root) if signer.trusted_root else b""
-        kept.append(TrustedSigner(name=name, key=signer.key, issuer=signer.issuer, subject=signer.subject, trusted_root=root))
+        subject = written_subject(signer.subject, signer.caller)
+        kept.append(TrustedSigner(name=name, key=signer.key, issuer=signer.issuer, subject=subject, trusted_root=root))
     elif len(kept) == len(policy.signers):
         raise NotFound(f"the policy has no signer {name}", hint="`veil policy signers` lists them")
     elif not kept and not every:
@@ -139,4 +141,7 @@ def _print(listed: list[dict[str, str]], output: str) -> None:
 
 
 def _words(one: dict[str, str]) -> str:
-    return f"key {one['fingerprint']}" if "key" in one else f"{one['subject']} at {one['issuer']}, root {one['trustedRoot']}"
+    if "key" in one:
+        return f"key {one['fingerprint']}"
+    runs = f", for runs of {one['repository']}" if "repository" in one else ""
+    return f"{one['subject']} at {one['issuer']}, root {one['trustedRoot']}{runs}"

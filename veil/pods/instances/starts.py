@@ -9,11 +9,19 @@ from veil.agent.backoff import REFUSED_FIRST_S, REFUSED_MAX_S, Trouble, again
 from veil.agent.machine.image_pulls import EveryImage, ImagePolicy
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import InstancePlan
-from veil.agent.status import CONTAINER_CREATING, CONTAINER_ERROR, NETWORK_UNAVAILABLE, VOLUME_UNAVAILABLE, WAITING_FOR_CLAIM
+from veil.agent.status import (
+    CONTAINER_CREATING,
+    CONTAINER_ERROR,
+    IMAGE_PULL,
+    NETWORK_UNAVAILABLE,
+    VOLUME_UNAVAILABLE,
+    WAITING_FOR_CLAIM,
+)
 from veil.agent.volumes.directories import VolumeKind
-from veil.errors import ContainerFailed, Forbidden, InvalidInput, ManifestInvalid, Refused, Unavailable
+from veil.errors import ContainerFailed, Forbidden, ImageUnavailable, InvalidInput, ManifestInvalid, Refused, Unavailable
 from veil.pods.instances.decisions import holds_claims
 from veil.pods.instances.hindrances import NO_POD_S, Hindrance, Obstacle
+from veil.pods.instances.image_pins import ImagePins
 from veil.pods.instances.views import InstanceView
 from veil.pods.instances.workloads import InstanceWorkloads
 from veil.pods.network.pod_network import PodNetwork
@@ -29,7 +37,7 @@ RESUME_S = 3.0
 look at its leases after that may withdraw the permission."""
 
 WAIT_S = 1.0
-"""How often an Instance looks whether the pods or the name that it waits for are gone."""
+"""How often an Instance looks whether the pods or the name that it waits for are gone, or its images are pinned."""
 
 
 class InstanceNetworks(Protocol):
@@ -72,6 +80,7 @@ class PodStarts:
         self._clock = clock
         self.setup = setup
         self._networks = setup.networks
+        self._pins = ImagePins(setup.surroundings.registry_hosts)
         self._prepared: dict[ReplicaKey, DesiredInstance] = {}
         self._addresses: dict[ReplicaKey, str] = {}
         self._stopped_s: dict[ReplicaKey, float] = {}
@@ -103,7 +112,13 @@ class PodStarts:
 
     async def _create(self, desired: DesiredInstance, plan: InstancePlan, template: str, network: PodNetwork) -> StartDelay:
         key = desired.key
-        surroundings = replace(self.setup.surroundings, with_network=network.applied, node_address=network.address)
+        try:
+            if (pins := self._pins.of(key, plan)) is None:
+                return self._delay(key)._replace(again_s=WAIT_S) if key in self._troubles else StartDelay(WAIT_S)
+        except ImageUnavailable as error:
+            self._fail(key, IMAGE_PULL, error.message)
+            return self._delay(key)
+        surroundings = replace(self.setup.surroundings, with_network=network.applied, node_address=network.address, pins=pins)
         if any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes):  # only a StatefulSet depends on the version
             surroundings = replace(surroundings, version=await self._workloads.version())
         try:
@@ -135,8 +150,11 @@ class PodStarts:
 
     def _delay(self, key: ReplicaKey) -> StartDelay:
         trouble = self._troubles[key]
+        is_the_images = trouble.reason == IMAGE_PULL  # as after a kubelet's failed pull, the Instance stays
         hindrance = Hindrance(Obstacle.REFUSED, NO_POD_S if trouble.reason == NETWORK_UNAVAILABLE else 0.0)
-        return StartDelay(trouble.until_s - self._clock.now_s(), trouble.reason, trouble.message, hindrance)
+        return StartDelay(
+            trouble.until_s - self._clock.now_s(), trouble.reason, trouble.message, None if is_the_images else hindrance
+        )
 
     async def _prepare(self, desired: DesiredInstance) -> PodNetwork:
         network = await self._networks.prepare(desired)
@@ -163,6 +181,7 @@ class PodStarts:
 
     async def forget(self, key: ReplicaKey) -> None:
         """Forgets an Instance of which nothing runs, and its network."""
+        self._pins.forget(key)
         await self._networks.remove(key)
         for known in (self._prepared, self._addresses, self._stopped_s, self._troubles):
             known.pop(key, None)

@@ -11,8 +11,8 @@ from ipaddress import IPv4Network, collapse_addresses
 from itertools import islice
 from typing import NamedTuple
 
-from veil.agent.network.firewall import CLOSED
 from veil.errors import LimitExceeded
+from veil.outbound.inside import CLOSED
 from veil.pods.marks import ROLE, PodRole, instance_annotations, instance_labels
 from veil.services.routes import BLOCK_PORTS, OPEN_PORT
 from veil.setting_values import Destination

@@ -104,7 +104,7 @@ class PodWriter:
         node_address = surroundings.node_address if self.plan.network is not None else None
         fields = {
             "name": planned.name,
-            **image_of(planned, own=self.plan.own),
+            **image_of(planned, self.surroundings.pins, own=self.plan.own),
             "command": words_of(given.get("command") or (), spec.env),
             "args": words_of(given.get("args") or (), spec.env),
             "workingDir": spec.workdir,

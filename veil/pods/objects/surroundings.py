@@ -1,12 +1,13 @@
 """Holds what the node gives to the pod of one Instance."""
 
 import re
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 
 from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.spec import GRACE_MAX_S
 from veil.config import KubernetesSettings
+from veil.runtime.images.reference import ImageReference
 from veil.types import Obj
 
 HOSTNAME_OVERRIDE_SINCE = (1, 34)
@@ -23,6 +24,8 @@ class PodSurroundings:
     grace_max_s: float = GRACE_MAX_S
     registry_hosts: tuple[str, ...] = ()
     """VEIL_REGISTRY_HOSTS."""
+    pins: Mapping[ImageReference, str] = field(default_factory=dict)
+    """The digests of the manifests that the node has read (:mod:`veil.pods.instances.image_pins`)."""
     with_network: Callable[[Obj], Obj] = dict
     """Returns a pod's spec with the fields for its network. Without them the pod has no DNS server."""
     node_address: str = LOOPBACK.node
