@@ -64,6 +64,11 @@ class ReplicaKey(NamedTuple):
     replica: int
 
     @property
+    def namespace_id(self) -> bytes:
+        """The half of the object's ID that stands for its namespace."""
+        return self.object_id[:16]
+
+    @property
     def text(self) -> str:
         """``v<hex16>-g<generation>-r<replica>``: the node's agent uses it in container ids, log paths and the journal."""
         return f"v{hashlib.sha256(self.object_id).hexdigest()[:16]}-g{self.generation}-r{self.replica}"

@@ -10,7 +10,7 @@ Time is the event loop's (``call_later``): a test runs it in virtual time with a
 import asyncio
 import contextvars
 import logging
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Hashable
 from functools import partial
 from typing import Generic, NamedTuple, TypeVar
@@ -27,7 +27,7 @@ RETRY_FIRST_S = 0.1
 RETRY_MAX_S = 30.0
 
 PARALLEL = 256
-"""How many keys are handled at once. Most of a handler's time is waiting: for a grace period, for the runtime."""
+"""How many keys of one lane are handled at once. Most of a handler's time is waiting: for a grace period, for the runtime."""
 
 
 class RetryPauses(NamedTuple):
@@ -44,6 +44,8 @@ class WorkQueue(Generic[K]):
 
     An exception is a failed attempt: it is logged, and the key comes back as ``retry`` says until an attempt succeeds. Whatever
     the exception, other keys are not disturbed.
+
+    ``parallel`` counts the keys of one ``lane``. Where a tenant decides how long a handler waits, each namespace needs its own.
     """
 
     def __init__(
@@ -53,6 +55,7 @@ class WorkQueue(Generic[K]):
         *,
         retry: RetryPauses = RetryPauses(),  # noqa: B008 - immutable
         parallel: int = PARALLEL,
+        lane: Callable[[K], Hashable] = lambda key: None,
         random: Random | None = None,
     ) -> None:
         self.name = name
@@ -60,7 +63,9 @@ class WorkQueue(Generic[K]):
         self._retry = retry
         self._parallel = parallel
         self._random = random
-        self._waiting: deque[K] = deque()
+        self._lane = lane
+        self._waiting: dict[Hashable, deque[K]] = {}
+        self._busy: Counter[Hashable] = Counter()
         self._dirty: set[K] = set()
         self._running: dict[K, asyncio.Task[None]] = {}
         self._cancelled: set[K] = set()
@@ -93,7 +98,7 @@ class WorkQueue(Generic[K]):
         self._stop_timer(key)
         self._dirty.add(key)
         if key not in self._running:
-            self._waiting.append(key)
+            self._waiting.setdefault(self._lane(key), deque()).append(key)
             self._dispatch()
 
     def add_after(self, key: K, delay_s: float) -> None:
@@ -107,8 +112,8 @@ class WorkQueue(Generic[K]):
         self._stop_timer(key)
         self._failing.pop(key, None)
         self._dirty.discard(key)
-        if key in self._waiting:
-            self._waiting.remove(key)
+        if key in (waiting := self._waiting.get(self._lane(key), deque())):
+            waiting.remove(key)
         if key in self._running and key not in self._cancelled:
             self._cancelled.add(key)
             self._running[key].cancel()
@@ -116,7 +121,7 @@ class WorkQueue(Generic[K]):
     @property
     def idle(self) -> bool:
         """True if nothing waits and nothing runs (timers may be set)."""
-        return not self._waiting and not self._running
+        return not any(self._waiting.values()) and not self._running
 
     def _stop_timer(self, key: K) -> None:
         if (timer := self._timers.pop(key, None)) is not None:
@@ -127,11 +132,17 @@ class WorkQueue(Generic[K]):
         self.add(key)
 
     def _dispatch(self) -> None:
-        while self._open and self._waiting and len(self._running) < self._parallel:
-            key = self._waiting.popleft()
-            task = asyncio.create_task(self._work(key), name=f"{self.name} {key}", context=self._context.copy())
-            task.add_done_callback(partial(self._ended, key))  # runs also for a task that is cancelled before its first step
-            self._running[key] = task
+        for lane, waiting in list(self._waiting.items()):
+            while self._open and waiting and self._busy[lane] < self._parallel:
+                self._busy[lane] += 1
+                self._begin(waiting.popleft())
+            if not waiting:
+                del self._waiting[lane]
+
+    def _begin(self, key: K) -> None:
+        task = asyncio.create_task(self._work(key), name=f"{self.name} {key}", context=self._context.copy())
+        task.add_done_callback(partial(self._ended, key))  # runs also for a task that is cancelled before its first step
+        self._running[key] = task
 
     async def _work(self, key: K) -> None:
         self._dirty.discard(key)
@@ -147,9 +158,12 @@ class WorkQueue(Generic[K]):
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error("%s: %s ended with %s", self.name, getattr(key, "text", key), type(error).__name__, exc_info=error)
         del self._running[key]
+        self._busy[lane := self._lane(key)] -= 1
+        if not self._busy[lane]:
+            del self._busy[lane]
         self._cancelled.discard(key)
         if key in self._dirty:
-            self._waiting.append(key)
+            self._waiting.setdefault(self._lane(key), deque()).append(key)
         self._dispatch()
 
     def _failed(self, key: K, error: Exception) -> float:

@@ -51,12 +51,12 @@ class Unserialised(WorkQueue[str]):
     """A broken twin: forgets what is running."""
 
     def add(self, key: str) -> None:
-        self._waiting.append(key)
+        self._waiting.setdefault(None, deque()).append(key)
         self._dispatch()
 
     def _dispatch(self) -> None:
-        while self._open and self._waiting:
-            key = self._waiting.popleft()
+        while self._open and self._waiting.get(None):
+            key = self._waiting[None].popleft()
             self._running.setdefault(key, asyncio.get_running_loop().create_task(self._forgetful(key)))
 
     async def _forgetful(self, key: str) -> None:
@@ -299,3 +299,21 @@ async def test_a_handler_has_the_context_of_the_start_and_not_of_an_adder() -> N
     queue.add("a")
     await asyncio.sleep(1)
     assert seen == ["the node's"]
+
+
+async def test_a_full_lane_holds_up_no_other() -> None:
+    begun = []
+
+    async def handle(key: str) -> None:
+        begun.append(key)
+        await asyncio.sleep(10)
+
+    queue = WorkQueue("test", handle, parallel=2, lane=lambda key: key[0])
+    queue.start()
+    for key in ("a1", "a2", "a3", "a4", "b1"):
+        queue.add(key)
+    queue.cancel("a3")
+    await asyncio.sleep(1)
+    assert begun == ["a1", "a2", "b1"]
+    await asyncio.sleep(20)
+    assert (begun[3:], queue.idle) == (["a4"], True)

@@ -107,7 +107,9 @@ class Agent:
         self._logs = Logs(log_dir, clock)
         self._volumes = setup.volumes or Volumes(log_dir.with_name("volumes"))
         self._assignments = Assignments(on_status)
-        self._queue: WorkQueue[ReplicaKey | None] = WorkQueue("agent", self._look, random=random or SystemRandom())
+        self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
+            "agent", self._look, lane=lambda key: key and key.namespace_id, random=random or SystemRandom()
+        )
         self._images = ImagePulls(runtime, clock, self._queue.add, setup.image_policy)
         self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed)
         self._containers = Containers(runtime, setup.node)

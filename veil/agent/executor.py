@@ -41,16 +41,21 @@ from veil.manifest.job_policies import forgives_nodes
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.machine.routes import ROUTES, own_address
 from veil.runtime.ports import ContainerSpec, Runtime
+from veil.slots import NamespaceSlots
 from veil.store.journal import RestartRow
 from veil.types import Clock, ReplicaKey
 
 log = logging.getLogger(__name__)
 
-STARTS_AT_ONCE = 8
-"""How many creations run at a time, and how many starts beside them: more only makes each slower (16 a second on two cores).
+STARTS_AT_ONCE = 12
+"""How many creations run at a time, and how many starts beside them.
 
+One namespace gets eight: more only makes each slower (16 a second on two cores).
 A start does not queue behind creations: the first replicas, and a container that is restarted, would wait for the last replica.
 """
+
+START_MAX_S = 900.0
+"""How long a creation or a start may hold its slot. Each call of a runtime has a shorter limit of its own."""
 
 DISK_NEEDED_BYTES = 1 << 20
 """How much free disk a runtime needs to start a container; below it a failed start is the disk's fault."""
@@ -101,8 +106,8 @@ class Executor:
         self._datasets = parts.datasets
         self._gpus = gpus
         self._consent = consent
-        self._creations = asyncio.Semaphore(STARTS_AT_ONCE)
-        self._starts = asyncio.Semaphore(STARTS_AT_ONCE)
+        self._creations = NamespaceSlots(STARTS_AT_ONCE, "the creation of a container")
+        self._starts = NamespaceSlots(STARTS_AT_ONCE, "the start of a container")
 
     async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
         """Carries the actions out in order. False when something could not be done now: a later look goes on with it."""
@@ -180,9 +185,9 @@ class Executor:
         if plan.datasets and not await self._datasets_allow(key, plan, planned.name, starting=planned):
             return False
         self._logs.prepare(key.text, planned.name)  # the sweep of an Instance that went may have met the one that came back
-        self._put_log_aside(key, action)
+        await self._put_log_aside(key, action)
         self._remember_start(key, action)
-        async with self._starts:
+        async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
             await self._containers.start(action.id)
         self._troubles.over(key, planned.name)
         return True
@@ -282,7 +287,7 @@ class Executor:
 
     async def _create(self, key: ReplicaKey, spec: ContainerSpec) -> None:
         try:
-            async with self._creations:
+            async with self._creations.taken(key.namespace_id, at_most_s=START_MAX_S):
                 await self._containers.create(key, spec)
         except ImageUnavailable:
             self._images.missing(spec.image)
@@ -297,11 +302,11 @@ class Executor:
             history = first_start(history, now_s)
         self._restarts.put(key.text, action.container, RestartRow(history.count, history.last_s, history.backoff_s))
 
-    def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
+    async def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
         """Puts the last run's log aside, once: a start that is repeated because it failed or went unseen has no output yet."""
         started_s = self.history(key, action.container).last_s
         if action.verb is Verb.RESTART and not started_s >= action.ended_s > 0:
-            self._logs.put_aside(key.text, action.container)
+            await asyncio.to_thread(self._logs.put_aside, key.text, action.container)
 
     def began_s(self, key: ReplicaKey) -> float:
         """Returns since when an Instance's deadline counts: from the first call on, over restarts of the node."""

@@ -28,12 +28,18 @@ from veil.agent.status import (
 )
 from veil.errors import InvalidInput
 from veil.runtime.ports import Container, ContainerState
+from veil.slots import NamespaceSlots
 from veil.types import ReplicaKey
 
 log = logging.getLogger(__name__)
 
 PASSES_MAX = 4
 """How often one look decides again after it has acted; what is left then is done in a next look."""
+
+REMOVALS_AT_ONCE = 3
+"""How many Instances' volumes are removed at a time. Each takes one of the threads that starts need too: five on one core."""
+
+REMOVAL_MAX_S = 6 * 3600.0
 
 
 class InstanceReconciler:
@@ -67,6 +73,7 @@ class InstanceReconciler:
         self._evictions = evictions
         self._plans = plans
         self._prober = prober
+        self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
         if desired.spec.get(MISSING):
@@ -155,7 +162,7 @@ class InstanceReconciler:
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=GRACE_S)
         self._logs.remove(key.text)
-        await asyncio.to_thread(self._volumes.remove, key.text)
+        await self._remove_volumes(key.text, key.namespace_id)
         if not goes_on:
             await asyncio.to_thread(self._evictions.mark, key, eviction)
         pause = self._evictions.done(key, eviction)
@@ -171,7 +178,7 @@ class InstanceReconciler:
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=grace_s)
         self._logs.remove(key.text)
-        await asyncio.to_thread(self._volumes.remove, key.text)
+        await self._remove_volumes(key.text, key.namespace_id)
         self._restart_requests.done(key)
 
     def _until(self, decision: Decision) -> float | None:
@@ -217,15 +224,20 @@ class InstanceReconciler:
             await self._containers.remove_all(key, actual)
         if not self._containers.listed:
             return
-        await self.remove_files(key.text)
+        await self.remove_files(key.text, key.namespace_id)
         self._restart_requests.done(key)
         self._assignments.forget(key)
         if key not in self._assignments:
             self._on_gone(key)
 
-    async def remove_files(self, instance: str) -> None:
+    async def _remove_volumes(self, instance: str, namespace_id: bytes) -> None:
+        async with self._removals.taken(namespace_id, at_most_s=REMOVAL_MAX_S):
+            await asyncio.to_thread(self._volumes.remove, instance)
+
+    async def remove_files(self, instance: str, namespace_id: bytes = b"") -> None:
+        """Removes all but its containers. The namespace is not known of what an earlier agent has left."""
         self._logs.remove(instance)
-        await asyncio.to_thread(self._volumes.remove, instance)
+        await self._remove_volumes(instance, namespace_id)
         await asyncio.to_thread(self._evictions.remove, instance)
         if self._datasets is not None:
             await self._datasets.runs.forget(instance)

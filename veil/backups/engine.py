@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from weakref import WeakValueDictionary
 
+from veil.backups.checked_claims import ListableClaim, LocalClaim
 from veil.backups.copies import KEEP_MAX, SERIES, MadeCopy, RestoredCopy, StoredCopy, chosen
 from veil.backups.copying import make_copy
 from veil.backups.failures import BackupFailed, BackupReason
@@ -18,11 +19,11 @@ from veil.backups.folders import repository_folder
 from veil.backups.restoring import restore_copy, restore_obstacle
 from veil.backups.secret import ClaimRepository, FolderPlace
 from veil.backups.session import ResticSession
-from veil.backups.slots import NamespaceSlots
 from veil.config import BackupSettings
 from veil.errors import InvalidInput
 from veil.outbound.hosts import Hosts
 from veil.runtime.machine.disk_use import remove_tree
+from veil.slots import NamespaceSlots
 
 LIST_TIMEOUT_S = 120
 """How long a list may take. A person waits for it."""
@@ -48,14 +49,13 @@ class BackupEngine:
     def __init__(self, settings: BackupSettings, home: Path) -> None:
         self._settings = settings
         self._home = home.absolute()
-        self._lists = NamespaceSlots(LISTS_AT_ONCE)
+        self._lists = NamespaceSlots(LISTS_AT_ONCE, "the list")
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._identity = b""
 
     async def copy(
         self,
-        repository: ClaimRepository,
-        directory: Path,
+        claim: LocalClaim,
         *,
         keep: int,
         series: str = "",
@@ -63,13 +63,14 @@ class BackupEngine:
         progress: Progress | None = None,
         own: bool = False,
     ) -> MadeCopy:
-        """Copies ``directory``, checks the repository, and then forgets all but ``keep`` copies. Makes the repository if needed.
+        """Copies the claim, checks the repository, and then forgets all but ``keep`` copies. Makes the repository if needed.
 
         ``series`` tells claims of one name apart (:data:`veil.backups.copies.EARLIER_SERIES`). ``size_bytes`` is the claim's
         size, if it is known: the result then says whether the copy fits into it.
         """
         if not 1 <= keep <= KEEP_MAX or not SERIES.fullmatch(series):
             raise InvalidInput(f"cannot keep {keep} copies of the series {series!r}", hint=f"keep 1 to {KEEP_MAX}")
+        repository, directory = claim.repository, claim.directory
         async with self._turn(repository):
             if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
                 raise BackupFailed(BackupReason.NO_DATA, "the claim has no directory on this node")
@@ -78,15 +79,15 @@ class BackupEngine:
                 obstacle = await restore_obstacle(session, made.copy, directory, size_bytes=size_bytes) if size_bytes else ""
                 return replace(made, obstacle=obstacle)
 
-    async def copies(self, repository: ClaimRepository, *, own: bool = False) -> tuple[StoredCopy, ...]:
+    async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredCopy, ...]:
         """Returns the copies, the oldest first. There are none only if the server says so."""
-        async with self._lists.taken(repository.namespace), self._session(repository, LIST_TIMEOUT_S, own=own) as session:
+        slot = self._lists.taken(claim.repository.namespace, at_most_s=2 * LIST_TIMEOUT_S)  # the session's own limit comes first
+        async with slot, self._session(claim.repository, LIST_TIMEOUT_S, own=own) as session:
             return await _copies(session)
 
     async def restore(
         self,
-        repository: ClaimRepository,
-        directory: Path,
+        claim: LocalClaim,
         *,
         size_bytes: int,
         at_s: float | None = None,
@@ -95,10 +96,11 @@ class BackupEngine:
         progress: Progress | None = None,
         own: bool = False,
     ) -> RestoredCopy:
-        """Replaces ``directory``, which nothing may use, by the copy that :func:`veil.backups.copies.chosen` chooses.
+        """Replaces the directory, which nothing may use, by the copy that :func:`veil.backups.copies.chosen` chooses.
 
-        ``size_bytes`` is the claim's size. What was in ``directory`` is removed, or moved to ``old``: a free name on its disk.
+        ``size_bytes`` is the claim's size. What was in the directory is removed, or moved to ``old``: a free name on its disk.
         """
+        repository, directory = claim.repository, claim.directory
         async with self._turn(repository), self._session(repository, self._settings.timeout_s, own=own) as session:
             copy = chosen(await _copies(session), at_s=at_s, copy_id=copy_id)
             return await restore_copy(session, copy, directory, size_bytes=size_bytes, old=old, progress=progress or _unobserved)

@@ -110,7 +110,7 @@ class RepositoryRelay:
             addresses, why = [], f"its name is not known ({error.strerror or error})"
         for address in addresses[:ADDRESSES_MAX]:
             try:
-                return await asyncio.wait_for(asyncio.open_connection(address, port), CONNECT_TIMEOUT_S)
+                return await asyncio.wait_for(asyncio.open_connection(address, port), CONNECT_TIMEOUT_S)  # noqa: TID251 - an address that veil.outbound admits
             except OSError as error:
                 why = "it refuses the connection" if isinstance(error, ConnectionRefusedError) else "it does not answer"
         raise BackupFailed(BackupReason.UNREACHABLE, f"{name}, port {port}, cannot be reached: {why}")

@@ -89,7 +89,7 @@ class ClaimRepository:
 
     @property
     def shown(self) -> str:
-        """Its address as restic accepts it. It holds no secret."""
+        """Its address as restic accepts it. It holds no password, but comes from the Secret: viewers may not read it."""
         return f"{self.place}/{self.namespace}/{self.claim}"
 
 

@@ -12,6 +12,7 @@ from msgspec import Struct
 from veil.manifest.kubernetes import statefulsets
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.types import Obj
+from veil.wire.peers.backups import HOOK_TIMEOUT_MAX_S
 
 EVERY = "veil.dev/backup"
 KEEP = "veil.dev/backup-keep"
@@ -29,7 +30,6 @@ KEEP_MAX = 200
 """A claim's record lists all of its copies, and is sealed again with each new one."""
 
 HOOK_TIMEOUT_DEFAULT_S = 600
-HOOK_TIMEOUT_MAX_S = 6 * 3600
 HOOK_MAX_CHARS = 4096
 
 

@@ -1,6 +1,7 @@
 """Gives each container a lock: operations on one id take turns, those on different ids do not wait for each other."""
 
 import asyncio
+import threading
 import weakref
 
 
@@ -15,3 +16,15 @@ class Locks:
         if lock is None:
             lock = self._locks[id] = asyncio.Lock()
         return lock
+
+
+class ThreadLocks:
+    """Has a lock for each name, for work in threads. A lock that no caller keeps is forgotten."""
+
+    def __init__(self) -> None:
+        self._locks: weakref.WeakValueDictionary[str, threading.Lock] = weakref.WeakValueDictionary()
+        self._making = threading.Lock()
+
+    def __getitem__(self, name: str) -> threading.Lock:
+        with self._making:
+            return self._locks.setdefault(name, threading.Lock())

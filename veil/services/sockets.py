@@ -97,7 +97,7 @@ async def stream(connection: socket.socket, tls: ssl.SSLContext | None = None) -
     """
     async with asyncio.timeout(CONNECT_S):
         name = "" if tls else None  # nobody on the wire reads a host's name
-        made = Stream(*await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=name, limit=LIMIT_BYTES))
+        made = Stream(*await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=name, limit=LIMIT_BYTES))  # noqa: TID251 - a socket that is connected already
     _share_room(made)
     return made
 

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from tests.integration.backups.repositories import WrittenRepository
+from veil.backups.checked_claims import CHECKED, LocalClaim
 from veil.backups.copies import MadeCopy, RestoredCopy, StoredCopy
 from veil.backups.engine import BackupEngine
 from veil.backups.failures import BackupFailed
@@ -43,17 +44,21 @@ class CopiedClaim:
         return parse_repository(claim_secret(self.secret, "shop", "files"), "shop", "files")
 
     @property
+    def checked(self) -> LocalClaim:
+        return LocalClaim(proof=CHECKED, repository=self.repository, directory=self.data)
+
+    @property
     def engine(self) -> BackupEngine:
         return BackupEngine(self.settings, self.home / "node")
 
     async def copy(self, keep: int = 1, **options: Any) -> MadeCopy:
-        return await self.engine.copy(self.repository, self.data, keep=keep, **options)
+        return await self.engine.copy(self.checked, keep=keep, **options)
 
     async def copies(self) -> tuple[StoredCopy, ...]:
-        return await self.engine.copies(self.repository)
+        return await self.engine.copies(self.checked)
 
     async def restore(self, size_bytes: int = 64 << 20, **options: Any) -> RestoredCopy:
-        return await self.engine.restore(self.repository, self.data, size_bytes=size_bytes, **options)
+        return await self.engine.restore(self.checked, size_bytes=size_bytes, **options)
 
     def is_untouched(self) -> bool:
         return (self.data / "posts").read_text() == "monday" and os.listdir(self.data.parent) == ["data"]

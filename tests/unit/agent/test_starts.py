@@ -8,6 +8,7 @@ import pytest
 from veil.agent.executor import STARTS_AT_ONCE
 from veil.agent.machine.consent import Consent
 from veil.runtime.ports import Container, ContainerSpec
+from veil.slots import namespace_share
 
 pytestmark = pytest.mark.looptime
 
@@ -25,7 +26,7 @@ async def test_a_start_does_not_wait_behind_creations(host: Any, monkeypatch: py
     monkeypatch.setattr(host.runtime, "create", slow)
     host.want(*map(host.instance, range(3 * STARTS_AT_ONCE)))
     await host.until(lambda: len(host.running()) == 1)
-    assert len(begun) == 1 + STARTS_AT_ONCE
+    assert len(begun) == 1 + namespace_share(STARTS_AT_ONCE)
     go_on.set()
     await host.until(lambda: len(host.running()) == 3 * STARTS_AT_ONCE)
 

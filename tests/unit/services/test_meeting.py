@@ -80,7 +80,7 @@ class Node:
         other.waiting.sync((Meeting(peer=self.peer, hosts=(host,), port=port, token=token),))
 
     async def says(self, other: "Node", words: bytes) -> bytes:
-        shared = await self.connections.open(other.peer, self.peer)
+        shared = await self.connections.open(other.peer, self.peer, b"shop")
         shared.writer.write(words)
         said = await shared.reader.readexactly(len(words))
         shared.abort()
@@ -151,7 +151,7 @@ async def test_a_member_has_so_much_of_a_third(monkeypatch: pytest.MonkeyPatch) 
         assert pauses_s == [0, pytest.approx(1, abs=time.monotonic() - began_s)]
         monkeypatch.setattr(meeting, "RELAYED_MAX", 2)
         seeker.meets(waiter, at=third)
-        first = [await seeker.connections.open(waiter.peer, seeker.peer) for _ in range(2)]
+        first = [await seeker.connections.open(waiter.peer, seeker.peer, b"shop") for _ in range(2)]
         with pytest.raises((OSError, EOFError)):
             await seeker.says(waiter, b"x")
         for shared in first:

@@ -20,6 +20,7 @@ from veil.agent.logs.index import LogIndex, index_path
 from veil.agent.logs.reader import LogReader
 from veil.agent.plan.spec import LogPaths
 from veil.errors import InvalidInput, NotFound
+from veil.runtime.locks import ThreadLocks
 from veil.types import Clock, LogOptions
 
 STREAMS = ("stdout", "stderr")
@@ -46,20 +47,25 @@ class Logs:
         self._clock = clock
         self._indexes: dict[Path, LogIndex] = {}
         self._rotations: Counter[Path] = Counter()
-        self._lock = Lock()
-        """Observing, rotating and putting aside happen in threads, and exclude each other."""
+        self._locks = ThreadLocks()
+
+    def _lock(self, path: Path) -> Lock:
+        """Returns the lock of a file's container. Observing, rotating and putting aside exclude each other.
+
+        With one lock for all files, every start would wait while a program's endless output is rotated.
+        """
+        return self._locks[os.path.dirname(path)]
 
     def prepare(self, instance: str, container: str) -> None:
         """Make the directory that the runtime will write to."""
         self.paths.stream(instance, container, STREAMS[0]).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        with self._lock:
-            for stream in STREAMS:
-                self._know(self.paths.stream(instance, container, stream))
+        for stream in STREAMS:
+            self._know(self.paths.stream(instance, container, stream))
 
     def put_aside(self, instance: str, container: str) -> None:
         """Makes a container's output what ``previous`` reads, before it is started again. A follower reads it to its end."""
-        with self._lock:
-            for path in (self.paths.stream(instance, container, stream) for stream in STREAMS):
+        for path in (self.paths.stream(instance, container, stream) for stream in STREAMS):
+            with self._lock(path):
                 index = self._know(path)
                 index.observe(self._clock.now_s())
                 if index.end > KEPT_MAX_BYTES:
@@ -73,11 +79,13 @@ class Logs:
         """Forget everything an Instance's containers said."""
         home = self.paths.instance(instance)
         below = f"{home}/"
-        with self._lock:
-            for path in [path for path in self._indexes if str(path).startswith(below)]:
-                del self._indexes[path]
+        paths = [path for path in self._indexes.copy() if str(path).startswith(below)]
+        for path in paths:  # first, so that only a rotation that has begun is waited for
+            del self._indexes[path]
+        for path in paths:
+            with self._lock(path):
                 self._rotations.pop(path, None)
-            shutil.rmtree(home, ignore_errors=True)
+        shutil.rmtree(home, ignore_errors=True)
 
     def instances(self) -> set[str]:
         """Returns the Instances that have logs here."""
@@ -85,15 +93,18 @@ class Logs:
 
     def adopt(self) -> None:
         """Know the files that an agent before this one left. Blocks."""
-        with self._lock:
-            for stream in STREAMS:
-                for path in self.paths.root.glob(f"*/*/{stream}.log"):
-                    self._know(path)
+        for stream in STREAMS:
+            for path in self.paths.root.glob(f"*/*/{stream}.log"):
+                self._know(path)
 
     def observe(self, now_s: float) -> None:
         """Note what has come in all files. Blocks for some microseconds each."""
-        with self._lock:
-            for index in self._indexes.values():
+        for path in self._indexes.copy():
+            self._observe(path, now_s)
+
+    def _observe(self, path: Path, now_s: float) -> None:
+        with self._lock(path):
+            if (index := self._indexes.get(path)) is not None:
                 index.observe(now_s)
 
     def containers(self, instance: str) -> list[str]:
@@ -121,18 +132,20 @@ class Logs:
         Blocks: not for the event loop.
         """
         self.observe(now_s)
-        with self._lock:
-            large = [path for path, index in self._indexes.items() if index.end > LOG_MAX_BYTES]
-            for path in large:
-                rotate(path, now_s)
-                self._indexes[path].cut()
-                self._rotations[path] += 1
-        return len(large)
+        return sum(self._rotate(path, index, now_s) for path, index in self._indexes.copy().items() if index.end > LOG_MAX_BYTES)
+
+    def _rotate(self, path: Path, index: LogIndex, now_s: float) -> bool:
+        """False if the file was removed or put aside meanwhile."""
+        with self._lock(path):
+            if self._indexes.get(path) is not index:
+                return False
+            rotate(path, now_s)
+            index.cut()
+            self._rotations[path] += 1
+            return True
 
     def _know(self, path: Path) -> LogIndex:
-        if path not in self._indexes:
-            self._indexes[path] = LogIndex(path)
-        return self._indexes[path]
+        return self._indexes.get(path) or self._indexes.setdefault(path, LogIndex(path))
 
     async def read(
         self, instance: str, options: LogOptions, *, alive: Callable[[], bool] = lambda: True
@@ -151,7 +164,7 @@ class Logs:
                 raise NotFound(f"container {options.container} has not been restarted", hint="leave out --previous")
         files = [self._reader(path, timestamps=options.timestamps) for path in paths]
         try:
-            await asyncio.to_thread(self._begin, files, options, self._clock.now_s())
+            await asyncio.to_thread(self._begin, paths, files, options, self._clock.now_s())
             while True:
                 over = options.previous or not options.follow or not alive()
                 moved = False
@@ -168,11 +181,11 @@ class Logs:
                 file.close()
 
     def _reader(self, path: Path, *, timestamps: bool) -> LogReader:
-        return LogReader(path, timestamps=timestamps, rotations=lambda: self._rotations[path], lock=self._lock)
+        return LogReader(path, timestamps=timestamps, rotations=lambda: self._rotations[path], lock=self._lock(path))
 
-    def _begin(self, files: list[LogReader], options: LogOptions, now_s: float) -> None:
-        self.observe(now_s)
-        for file in files:
+    def _begin(self, paths: list[Path], files: list[LogReader], options: LogOptions, now_s: float) -> None:
+        for path, file in zip(paths, files, strict=True):
+            self._observe(path, now_s)
             file.seek(options.tail_lines, None if options.since_s is None else now_s - options.since_s)
 
 

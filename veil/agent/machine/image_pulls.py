@@ -1,4 +1,4 @@
-"""Pulls each image once, however many Instances wait for it, and pauses after failures.
+"""Pulls each image once, however many Instances of a namespace wait for it, and pauses after failures.
 
 No caller waits here: an Instance asks, is told *not yet*, and is looked at again when the pull is over. So an Instance that is
 deleted meanwhile does not hang in another Instance's download.
@@ -7,6 +7,7 @@ deleted meanwhile does not hang in another Instance's download.
 import asyncio
 import logging
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple, Protocol
@@ -15,9 +16,10 @@ from veil.agent.backoff import Trouble, again
 from veil.agent.status import IMAGE_PULL, IMAGE_REFUSED_BY_NODE, PULLING
 from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
-from veil.runtime.images.pull_policy import PullPolicy, asks_again
+from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.ports import Runtime
+from veil.slots import NamespaceSlots
 from veil.types import Clock, Generation, ObjectId, ReplicaKey
 
 log = logging.getLogger(__name__)
@@ -25,7 +27,8 @@ log = logging.getLogger(__name__)
 PRESENT_FOR_S = 60.0
 """How long a pull is not repeated. An image that is removed within that time is noticed when a container is created."""
 
-PULLS_AT_ONCE = 3
+PULLS_AT_ONCE = 5
+"""Three of them can be of one namespace."""
 
 REFUSED_FOR_S = 5.0
 """How soon an image that may not run is looked at again: the registry's word may have changed."""
@@ -86,6 +89,8 @@ class ImageRequest(NamedTuple):
     old one."""
     own: bool = True
     """True if the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
+    namespace_id: bytes = b""
+    """Namespaces share no pull: one would wait in the other's queue."""
 
 
 def image_request(
@@ -98,8 +103,8 @@ def image_request(
     if made_before and policy is not PullPolicy.NEVER:
         policy = PullPolicy.IF_NOT_PRESENT
     if asks_again(parse_reference(image), policy, pulled=True):
-        return ImageRequest(image, login, policy, (key.object_id, key.generation), own)
-    return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own)
+        return ImageRequest(image, login, policy, (key.object_id, key.generation), own, key.namespace_id)
+    return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own, key.namespace_id)
 
 
 def _will_do(request: ImageRequest, loaded: Collection[str]) -> bool:
@@ -141,7 +146,7 @@ class ImagePulls:
         """These Instances waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
         self._refused_here: set[tuple[ReplicaKey, str]] = set()
         """These Instances wait for an image that only this node refuses."""
-        self._slots = asyncio.Semaphore(PULLS_AT_ONCE)
+        self._slots = NamespaceSlots(PULLS_AT_ONCE, "the pull")
 
     def ensure(self, request: ImageRequest, key: ReplicaKey) -> ImageState:
         """Returns the image's state, and starts a pull if need be.
@@ -159,6 +164,7 @@ class ImagePulls:
             if trouble is not None and trouble.holds(self._clock.now_s()) and self._keeps(trouble, request, key):
                 return ImageState.FAILED
             self._pulls[request] = asyncio.get_running_loop().create_task(self._pull(request), name=f"pull {request.image}")
+            self._pulls[request].add_done_callback(lambda _: self._ended(request))  # also if it is cancelled before it begins
         self._waiting.setdefault(request, set()).add(key)
         return ImageState.PULLING
 
@@ -210,7 +216,11 @@ class ImagePulls:
         return frozenset(key for key, _ in self._refused_here)
 
     def forget(self, key: ReplicaKey) -> None:
-        """Forgets an Instance that is not to run any more."""
+        """Forgets an Instance that is not to run any more, and cancels the pulls for which it alone waits."""
+        for request, waiting in self._waiting.items():
+            if waiting == {key} and not self._pulls[request].cancelling():
+                self._pulls[request].cancel()
+            waiting.discard(key)
         self._away.pop(key, None)
         self._refused_here = {one for one in self._refused_here if one[0] != key}
         self._disappointed = {request: left for request, waited in self._disappointed.items() if (left := waited - {key})}
@@ -251,11 +261,18 @@ class ImagePulls:
         else:
             self._troubles[request] = again(before, reason=IMAGE_PULL, message=message, now_s=now_s)
 
+    async def _fetch(self, request: ImageRequest) -> str:
+        """Returns the image's manifest. An image that is here, and will do, waits for no slot."""
+        if request.template is None and self._slots.would_wait(request.namespace_id):
+            with suppress(ImageUnavailable):
+                return await self._runtime.pull(request.image, request.login, PullPolicy.NEVER, trusted=request.own)
+        async with self._slots.taken(request.namespace_id, at_most_s=PULL_MAX_S):
+            return await self._runtime.pull(request.image, request.login, request.policy, trusted=request.own)
+
     async def _pull(self, request: ImageRequest) -> None:
         image = request.image
         try:
-            async with self._slots:
-                manifest = await self._runtime.pull(image, request.login, request.policy, trusted=request.own)
+            manifest = await self._fetch(request)
             now_s = self._clock.monotonic_s()
             self._present = {one: what for one, what in self._present.items() if now_s - what[0] < PRESENT_FOR_S}
             self._present[request] = (now_s, manifest)
@@ -276,10 +293,11 @@ class ImagePulls:
         except Exception as error:
             log.error("image %s cannot be read", image, exc_info=error)
             self._failed(request, f"image {image} cannot be read: {type(error).__name__}")
-        finally:
-            del self._pulls[request]
-            waited = self._waiting.pop(request, set())
-            if request in self._troubles:
-                self._disappointed.setdefault(request, set()).update(waited)
-            for key in waited:
-                self._wake(key)
+
+    def _ended(self, request: ImageRequest) -> None:
+        del self._pulls[request]
+        waited = self._waiting.pop(request, set())
+        if waited and request in self._troubles:
+            self._disappointed.setdefault(request, set()).update(waited)
+        for key in waited:
+            self._wake(key)

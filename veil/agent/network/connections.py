@@ -60,4 +60,4 @@ async def connect(runtime: Runtime, id: str, port: int) -> PortSession:
         raise ContainerFailed(
             f"nothing answers at port {port} in the container", hint="check `veil logs`, and which port the program listens on"
         ) from error
-    return PortSession(*await asyncio.open_connection(sock=made))
+    return PortSession(*await asyncio.open_connection(sock=made))  # noqa: TID251 - a container's own network

@@ -40,6 +40,7 @@ from veil.runtime.ports import PortMapping
 from veil.services.policies import FREE, Policies
 from veil.services.state import SiteLimit
 from veil.setting_values import Destination
+from veil.slots import NamespaceSlots
 from veil.wire.names import is_host_name
 
 log = logging.getLogger(__name__)
@@ -48,6 +49,10 @@ RECORD = "network.json"
 LINKED = "linked"
 """This file is there from before a link is made: links and the bridge's plugins each take back only their own."""
 
+ATTACHED_AT_ONCE = 12
+"""How many networks are made at a time. One namespace's share keeps the kernel busy, and the queue before it short."""
+
+ATTACH_MAX_S = 900.0
 
 REFUSED_NAMED = 3
 REACHED = "Instances reach the internet, and their namespace by name; the node's operator can allow more (VEIL_NETWORK_ALLOW)"
@@ -204,6 +209,7 @@ class Networks:
         self._make_namespace = make_namespace
         self._is_made = is_made
         self._unmake_below = unmake_below
+        self._slots = NamespaceSlots(ATTACHED_AT_ONCE, "making the network")
         self._locks = Locks()
         """Each Instance has a lock. Different ones do not wait for each other, and those that come together share
         one update of the rules and of the hosts files."""
@@ -299,7 +305,9 @@ class Networks:
         self._check(network)
         self._taking[network.home.name] = network.ports
         try:
-            await self._attach(network, await self._way(network))
+            way = await self._way(network)
+            async with self._slots.taken(network.namespace, at_most_s=ATTACH_MAX_S):
+                await self._attach(network, way)
         finally:
             del self._taking[network.home.name]
         self._unused.add(network.home.name)

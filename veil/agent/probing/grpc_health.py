@@ -30,7 +30,7 @@ async def serves(made: socket.socket, port: int, service: str) -> bool:
 
     Raises OSError, ValueError for one that speaks something else.
     """
-    reader, writer = await asyncio.open_connection(sock=made)
+    reader, writer = await asyncio.open_connection(sock=made)  # noqa: TID251 - a container's own network
     try:
         writer.write(_question(port, service))
         return await _answer(reader, writer) == SERVING

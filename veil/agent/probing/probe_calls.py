@@ -74,8 +74,8 @@ class ProbeCalls:
         url = f"{action.scheme.lower()}://{host}/{action.path.removeprefix('/')}"  # `//name/x` is a path, too
         headers = {"User-Agent": USER_AGENT, "Accept": "*/*", **dict(action.headers)}
         spare = [first]
-        connector = aiohttp.TCPConnector(ssl=False, force_close=True, socket_factory=lambda _: spare.pop())
-        async with aiohttp.ClientSession(connector=connector) as session:
+        connector = aiohttp.TCPConnector(ssl=False, force_close=True, socket_factory=lambda _: spare.pop())  # noqa: TID251 - a container's own network
+        async with aiohttp.ClientSession(connector=connector) as session:  # noqa: TID251 - a container's own network
             for _ in range(REDIRECTS_MAX + 1):
                 if not spare:
                     spare.append(await self._runtime.open_socket(id))

@@ -18,6 +18,7 @@ from veil.agent.probing.probe_calls import ProbeCaller
 from veil.errors import VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import Container, ContainerState
+from veil.slots import NamespaceSlots
 from veil.types import Clock, ReplicaKey
 
 log = logging.getLogger(__name__)
@@ -28,8 +29,11 @@ EARLY_FIRST_S = 0.2
 """Until a container has been up once it is also asked between two periods, after pauses that double from this one. Programs take
 a moment to open their ports: their clients would else wait for a period more, and a StatefulSet for one with each replica."""
 
-PROBES_AT_ONCE = 32
+PROBES_AT_ONCE = 48
 """How many probes run at a time: after a restart of the agent all are due at once, and slow answers would look like failures."""
+
+RUNTIME_MAX_S = 600.0
+"""How long a probe may hold its slot beyond its own timeout, for the calls of the runtime around it."""
 
 
 @dataclass(slots=True)
@@ -50,7 +54,7 @@ class ContainerProber:
         self._clock = clock
         self._wake = wake
         self._runs: dict[ReplicaKey, dict[str, _Run]] = {}
-        self._slots = asyncio.Semaphore(PROBES_AT_ONCE)
+        self._slots = NamespaceSlots(PROBES_AT_ONCE, "the probe")
 
     def watch(self, key: ReplicaKey, planned: Iterable[Planned], actual: Iterable[Container]) -> dict[str, ContainerHealth]:
         """Probes the containers that run, and stops probing the others.
@@ -148,7 +152,7 @@ class ContainerProber:
     async def _answer(self, run: _Run, check: Check, probe: Probe) -> bool | None:
         """What cannot be asked has no answer: a runtime that is away or a disk that is full is no fault of the container."""
         try:
-            async with self._slots:
+            async with self._slots.taken(run.key.namespace_id, at_most_s=probe.timeout_s + RUNTIME_MAX_S):
                 return await self._caller.ask(run.container.id, probe.action, probe.timeout_s)
         except (VeilError, OSError) as error:
             words = error.message if isinstance(error, VeilError) else error.strerror or ""

@@ -22,6 +22,7 @@ from veil.agent.volumes.nfs import NfsMounts
 from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.errors import Forbidden, NotFound
 from veil.manifest.values.quantity import parse_bytes
+from veil.runtime.locks import ThreadLocks
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
 from veil.runtime.ports import Mount
@@ -242,6 +243,8 @@ class Volumes:
         self._unmake_memory = unmake_memory
         self._bind = bind
         self._lock = Lock()
+        self._instances = ThreadLocks()
+        """Only its own lock is held while an Instance's files are removed: it may have left millions."""
 
     def home(self, instance: str) -> Path:
         """Returns where an Instance's volumes are."""
@@ -257,7 +260,7 @@ class Volumes:
         volumes = tuple(volumes)
         for volume in [volume for volume in volumes if volume.kind is VolumeKind.NFS]:
             self._check(volume)  # before the lock: nobody else waits for a silent server
-        with self._lock:
+        with self._instances[instance], self._lock:
             self._prepare(instance, volumes, memory_bytes)
 
     def write_hosts(self, file: HostsFile) -> None:
@@ -292,10 +295,11 @@ class Volumes:
     def remove(self, instance: str) -> None:
         """Removes an Instance's volumes. Nothing there = done."""
         home = self.home(instance)
-        with self._lock:
+        with self._instances[instance]:
             if home.exists():
-                self._unmake_memory(home)
-                forget_parts(home / PARTS)  # with what is in one it would be data that stays
+                with self._lock:
+                    self._unmake_memory(home)
+                    forget_parts(home / PARTS)  # with what is in one it would be data that stays
                 remove_tree(home)
 
     def instances(self) -> set[str]:

@@ -72,8 +72,8 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
-    owns, at_once = state.viewpoint.owns, base.settings.backups.at_once
-    claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, at_once=at_once)
+    owns, settings = state.viewpoint.owns, base.settings.backups
+    claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, settings=settings)
     return BackupJobs(state.view.access, base.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
 
 

@@ -29,8 +29,8 @@ RESULT_KEPT_S = 120.0
 ABANDONED_S = 300.0
 """A job is stopped when no home node has asked about it for this long."""
 
-CarryOut = Callable[[BackupOrder, Callable[[str], None]], Awaitable[BackupAnswer]]
-"""Does a job, and reports its steps to the second argument."""
+CarryOut = Callable[[PeerId, BackupOrder, Callable[[str], None]], Awaitable[BackupAnswer]]
+"""Does the job that a home node has ordered, and reports its steps to the last argument."""
 
 
 @dataclass(slots=True)
@@ -71,7 +71,7 @@ class BackupJobs:
             self._access.check(BACKUP, sender, object_id(asked.claim.namespace, "")[:16])
             if isinstance(asked, BackupStop):
                 return self._stop(asked)
-            job = self._jobs.get((asked.claim.namespace, asked.id)) or self._start(asked)
+            job = self._jobs.get((asked.claim.namespace, asked.id)) or self._start(sender, asked)
         except VeilError as error:
             return _failure(sentence(error))
         job.asked_s = self._clock.monotonic_s()
@@ -104,7 +104,7 @@ class BackupJobs:
             job.task.cancel()
         await asyncio.gather(*(job.task for job in self._jobs.values()), return_exceptions=True)
 
-    def _start(self, order: BackupOrder) -> _Job:
+    def _start(self, sender: PeerId, order: BackupOrder) -> _Job:
         running = [job for job in self._jobs.values() if job.claim.namespace == order.claim.namespace and not job.task.done()]
         if len(running) >= NAMESPACE_JOBS_MAX:
             raise LimitExceeded(f"the namespace has NAMESPACE_JOBS_MAX={NAMESPACE_JOBS_MAX} jobs here", hint="try again later")
@@ -112,10 +112,10 @@ class BackupJobs:
         if before and order.action == "copy":
             raise Conflict(f"a {before[0].action} of this claim is running", hint="try again when it has ended")
         job = self._jobs[order.claim.namespace, order.id] = _Job(order.claim, order.action, self._clock.monotonic_s())
-        job.task = asyncio.create_task(self._run(job, order, before), name=f"{order.action} of {order.name}")
+        job.task = asyncio.create_task(self._run(job, sender, order, before), name=f"{order.action} of {order.name}")
         return job
 
-    async def _run(self, job: _Job, order: BackupOrder, before: list[_Job]) -> None:
+    async def _run(self, job: _Job, sender: PeerId, order: BackupOrder, before: list[_Job]) -> None:
         """A restore first stops the jobs ``before`` it: the data is about to be replaced."""
 
         def tell(step: str) -> None:
@@ -125,7 +125,7 @@ class BackupJobs:
             for other in before:
                 other.task.cancel()
                 await asyncio.wait([other.task])
-            job.progress = await self._carry_out(order, tell)
+            job.progress = await self._carry_out(sender, order, tell)
         except VeilError as error:
             job.progress = _failure(sentence(error))
         except OSError as error:

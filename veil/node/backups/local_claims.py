@@ -7,16 +7,18 @@ from typing import Any
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.ports import SessionSource
+from veil.backups.checked_claims import CHECKED, ListableClaim, LocalClaim  # noqa: TID251 - this module does the checks
+from veil.backups.secret import ClaimRepository
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.manifest.sidecars import lasting
 from veil.runtime.ports import ExecSession
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
-from veil.types import ReplicaKey
+from veil.types import PeerId, ReplicaKey
 from veil.wire.claims import ClaimAddress, address_in, claim_name
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.backups import BackupOrder
-from veil.wire.steering import same_place
+from veil.wire.steering import place_of, same_place
 
 AGREE_WAIT_S = 60.0
 """How long the node waits to read on the chain what the home node has already read."""
@@ -77,12 +79,23 @@ class LocalClaims:
         is_held = any(replica in steering.restoring for steering, replica in says)
         return bool(says) and same_place(says[0][0].place(says[0][1]), self._here) and is_held is held
 
-    async def require_here(self, claim: ClaimAddress, *, held: bool) -> None:
-        """Waits until :meth:`is_here`. Raises Conflict."""
+    async def to_list(self, claim: ClaimAddress, repository: ClaimRepository, sender: PeerId) -> ListableClaim:
+        """Returns the claim if this node has accepted it, or is itself the home node that asks. Raises Forbidden."""
+        if place_of(sender) != self._here:
+            await self._require_accepted(claim, within_s=0)
+        return ListableClaim(proof=CHECKED, repository=repository)
+
+    async def to_work_on(self, claim: ClaimAddress, repository: ClaimRepository, *, held: bool) -> LocalClaim:
+        """Returns the claim once this node has accepted it and it :meth:`is_here`. Raises Forbidden, Conflict."""
+        if held:  # a copy needs the directory, which only an accepted claim has
+            await self._require_accepted(claim, AGREE_WAIT_S)
         if not await _comes_true(lambda: self.is_here(claim, held=held), AGREE_WAIT_S):
             raise Conflict(_NOT_HERE)
+        if any("dataset" in volume for one in self.users(claim) for volume in one.spec.get("volumes") or ()):
+            raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
+        return LocalClaim(proof=CHECKED, repository=repository, directory=self.directory(claim))
 
-    async def require_accepted(self, claim: ClaimAddress) -> None:
+    async def _require_accepted(self, claim: ClaimAddress, within_s: float) -> None:
         """Waits until the node has the claim's directory, or a replica with data of its namespace. Raises Forbidden.
 
         The chain alone proves nothing: a claim's owner writes its place there, and could name any node.
@@ -92,7 +105,7 @@ class LocalClaims:
             mine = [one for one in self._desired().values() if one.namespace == claim.namespace]
             return any("claim" in volume for one in mine for volume in one.spec.get("volumes") or ())
 
-        if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _comes_true(has_replica, AGREE_WAIT_S):
+        if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _comes_true(has_replica, within_s):
             raise Forbidden("it has not accepted a workload with data of this namespace", hint="start one that uses the claim")
 
     async def while_here(self, claim: ClaimAddress, work: asyncio.Future[Any], *, held: bool) -> None:

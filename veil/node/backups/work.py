@@ -8,15 +8,17 @@ from functools import partial
 
 import msgspec
 
-from veil.backups.copies import StoredCopy
+from veil.backups.checked_claims import LocalClaim
+from veil.backups.copies import MadeCopy, StoredCopy
 from veil.backups.engine import BackupEngine
-from veil.backups.secret import ClaimRepository, claim_secret, parse_repository
-from veil.backups.slots import NamespaceSlots
+from veil.backups.secret import claim_secret, parse_repository
+from veil.config import BackupSettings
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
 from veil.node.backups.directories import is_empty, note_restore, place_aside, was_replaced
-from veil.node.backups.local_claims import LocalClaims
+from veil.node.backups.local_claims import STOP_WAIT_S, LocalClaims
+from veil.slots import NamespaceSlots
 from veil.store.backup_records import BackedClaim
-from veil.types import Clock, Obj, ObjectId
+from veil.types import Clock, Obj, ObjectId, PeerId
 from veil.wire.claims import ClaimAddress
 from veil.wire.objects import object_id
 from veil.wire.peers.backups import (
@@ -46,7 +48,7 @@ def access_of(secret: Obj, claim: BackedClaim) -> bytes:
 class ClaimWork:
     """Does the jobs. ``has_directories`` is false for a Kubernetes cluster, whose volumes the node cannot read.
 
-    ``at_once`` copies and restores run at a time. A hook runs in its own container, and so needs no slot.
+    Copies and restores need a slot. A hook runs in its own container, and so needs none.
     """
 
     def __init__(
@@ -57,16 +59,20 @@ class ClaimWork:
         *,
         owns: Callable[[ObjectId], bool],
         has_directories: bool,
-        at_once: int,
+        settings: BackupSettings,
     ) -> None:
         self._claims = claims
         self._engine = engine
         self._clock = clock
         self._owns = owns
         self._has_directories = has_directories
-        self._slots = NamespaceSlots(at_once)
+        self._slots = NamespaceSlots(settings.at_once, "the job")
+        self._slot_max_s = settings.timeout_s + 3 * STOP_WAIT_S
+        """A restore stops programs before and after restic runs. The limits of its steps come first, and say more."""
+        self._copying: dict[asyncio.Task[MadeCopy], str] = {}
+        """The running copies, each with its namespace."""
 
-    async def carry_out(self, order: BackupOrder, tell: Tell) -> BackupAnswer:
+    async def carry_out(self, sender: PeerId, order: BackupOrder, tell: Tell) -> BackupAnswer:
         """Returns the result of a job that has succeeded. Raises VeilError, OSError."""
         if not self._has_directories:
             raise Forbidden(
@@ -80,33 +86,43 @@ class ClaimWork:
         repository = parse_repository(values, order.claim.namespace, order.name)
         own = self._owns(object_id(order.claim.namespace, ""))
         if order.action == "list":
-            listed = _result(order, await self._engine.copies(repository, own=own))
+            claim = await self._claims.to_list(order.claim, repository, sender)
+            listed = _result(order, await self._engine.copies(claim, own=own))
             return msgspec.structs.replace(
                 listed, is_empty=await asyncio.to_thread(is_empty, self._claims.directory(order.claim))
             )
-        is_restore = order.action == "restore"
+        namespace, is_restore = order.claim.namespace, order.action == "restore"
+        checked = partial(self._claims.to_work_on, order.claim, repository, held=is_restore)
+        await checked()
         if is_restore:
-            await self._claims.require_accepted(order.claim)
-        await self._require(order, held=is_restore)
-        if order.hook and not is_restore:
+            self._make_way(namespace)
+        elif order.hook:
             tell("running the hook")
             await self._claims.run_hook(order)
-        tell("waiting for its turn")
-        async with self._slots.taken(order.claim.namespace, urgent=is_restore):
-            await self._require(order, held=is_restore)
-            return await (self._restore if is_restore else self._copy)(order, repository, tell, own=own)
+        answer = None
+        while answer is None:  # once more for each restore that a copy gives way to
+            tell("waiting for its turn")
+            async with self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore):
+                answer = await (self._restore if is_restore else self._copy)(order, await checked(), tell, own=own)
+        return answer
+
+    def _make_way(self, namespace: str) -> None:
+        """Stops the namespace's newest copy if its restore would wait: programs wait for a restore, and a copy can take hours."""
+        running = [task for task, of in self._copying.items() if of == namespace and not task.cancelling()]
+        if running and self._slots.would_wait(namespace):
+            running[-1].cancel()
 
     def has_replaced(self, claim: ClaimAddress, job: bytes) -> bool:
         """True if the restore with that ID has put its copy in place."""
         return was_replaced(self._claims.directory(claim), job)
 
-    async def _copy(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupAnswer:
+    async def _copy(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer | None:
+        """Returns None if the copy has given way to a restore."""
         tell("copying")
-        directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "copying")
-        copying = asyncio.ensure_future(
+        progress = partial(_tell_bytes, tell, "copying")
+        copying = asyncio.create_task(
             self._engine.copy(
-                repository,
-                directory,
+                claim,
                 keep=order.keep,
                 series=order.claim.uid.hex(),
                 size_bytes=order.size_bytes,
@@ -114,21 +130,23 @@ class ClaimWork:
                 own=own,
             )
         )
+        self._copying[copying] = order.claim.namespace
+        copying.add_done_callback(self._copying.pop)
         await self._claims.while_here(order.claim, copying, held=False)
+        if copying.cancelled():
+            return None
         made = copying.result()
         return _result(order, made.kept, [note for note in (made.obstacle, made.warning) if note])
 
-    async def _restore(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupAnswer:
+    async def _restore(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer:
         tell("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
         tell("fetching the copy")
-        directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "fetching the copy")
+        directory, progress = claim.directory, partial(_tell_bytes, tell, "fetching the copy")
         await asyncio.to_thread(note_restore, directory, order.id)
         old = await asyncio.to_thread(place_aside, directory, int(self._clock.now_s() * 1000))
         restoring = asyncio.ensure_future(
-            self._engine.restore(
-                repository, directory, size_bytes=order.size_bytes, copy_id=order.copy, old=old, progress=progress, own=own
-            )
+            self._engine.restore(claim, size_bytes=order.size_bytes, copy_id=order.copy, old=old, progress=progress, own=own)
         )
         try:
             await self._claims.while_here(order.claim, restoring, held=True)
@@ -141,11 +159,6 @@ class ClaimWork:
         if old:
             notes.append(f"the node keeps the data of before for seven days in claims/{old.parent.name}/{old.name}")
         return _result(order, (), notes)
-
-    async def _require(self, order: BackupOrder, *, held: bool) -> None:
-        await self._claims.require_here(order.claim, held=held)
-        if any("dataset" in volume for one in self._claims.users(order.claim) for volume in one.spec.get("volumes") or ()):
-            raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
 
 
 def _tell_bytes(tell: Tell, step: str, done_bytes: int, total_bytes: int) -> None:

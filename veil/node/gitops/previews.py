@@ -13,6 +13,7 @@ from veil.errors import FetchTimeout, Forbidden
 from veil.manifest.git_sources import masked_beside
 from veil.manifest.withheld import withheld_from
 from veil.objects.assemble import API_VERSION
+from veil.slots import NamespaceSlots
 from veil.store.objects import ObjectStore
 from veil.types import Address, Obj
 
@@ -21,6 +22,9 @@ AT_ONCE = 2
 
 PREVIEW_MAX_S = 120.0
 """Whatever the source's own timeout is: others wait for the place, and the client has gone by then."""
+
+CLOSE_MAX_S = 30.0
+"""How much longer a preview may hold its place, to close its connections."""
 
 
 class Previews:
@@ -45,7 +49,7 @@ class Previews:
         self._operator = operator
         self._git_paths = git_paths
         self._git_hosts = git_hosts
-        self._room = asyncio.Semaphore(AT_ONCE)
+        self._room = NamespaceSlots(AT_ONCE, "the preview")
 
     async def preview(self, namespace: str, name: str) -> Obj:
         """Returns the preview that :class:`veil.api.ports.Previewer` describes.
@@ -60,7 +64,7 @@ class Previews:
         if withheld_from(source):
             raise Forbidden(f"this node cannot read GitSource {name}", hint="ask one of the namespace's home nodes")
         config = unix_config(self._socket)
-        async with self._room, ApiClient(config) as client:
+        async with self._room.taken(namespace, at_most_s=PREVIEW_MAX_S + CLOSE_MAX_S), ApiClient(config) as client:
             owns = owned_by(self._operator, client)
             repositories = Repositories(self._folder, local=self._git_paths, hosts=self._git_hosts, owns=owns)
             try:

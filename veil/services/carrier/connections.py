@@ -9,12 +9,14 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 
+from veil.errors import DeadlineExceeded
 from veil.identity import peer_id_text
 from veil.services.carrier.encryption import client_context, peer_of
 from veil.services.meeting import COMES, Meetings, greeting
 from veil.services.relay import Failed, Stream
 from veil.services.sockets import CONNECT_S, dial, stream
 from veil.services.state import ServiceAddress
+from veil.slots import NamespaceSlots
 from veil.types import PeerId
 
 log = logging.getLogger(__name__)
@@ -26,6 +28,9 @@ POOLED_MAX = 32
 HANDSHAKES_MAX = 32
 """How many TLS handshakes with one node run at a time. That node slows down callers that it has not identified yet, and a
 thousand programs here may connect at once."""
+
+HANDSHAKE_MAX_S = 300.0
+"""How long all addresses of a node may take together. Each has a shorter limit of its own."""
 
 AWAY_S = 5.0
 """How often a machine that has vanished is looked for. No program waits for it meanwhile, as long as there are others."""
@@ -45,14 +50,14 @@ class Connections:
         self._meetings = meetings
         self._context = client_context()
         self._pools: dict[PeerId, list[tuple[Stream, float]]] = {}
-        self._gates: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(HANDSHAKES_MAX))
+        self._gates: defaultdict[PeerId, NamespaceSlots] = defaultdict(lambda: NamespaceSlots(HANDSHAKES_MAX, "the handshake"))
         self._away: dict[PeerId, asyncio.Task[None]] = {}
 
     def is_away(self, peer: PeerId) -> bool:
         """True if the node's machine has stopped answering."""
         return peer in self._away
 
-    async def open(self, peer: PeerId, asked: bytes) -> Stream:
+    async def open(self, peer: PeerId, asked: bytes, namespace_id: bytes) -> Stream:
         """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen.
 
         Raises OSError, EOFError, TimeoutError.
@@ -68,14 +73,14 @@ class Connections:
             except Failed:
                 continue
         was_away = self.is_away(peer)
-        async with self._gates[peer]:
-            if self.is_away(peer) and not was_away:
-                raise ConnectionError("its machine has just stopped answering")
-            try:
+        try:
+            async with self._gates[peer].taken(namespace_id, at_most_s=HANDSHAKE_MAX_S):
+                if self.is_away(peer) and not was_away:
+                    raise ConnectionError("its machine has just stopped answering")
                 return await _ask(await self._connect(peer), asked)
-            except TimeoutError:
-                self._lose(peer)
-                raise TimeoutError(NO_ANSWER) from None
+        except (TimeoutError, DeadlineExceeded):
+            self._lose(peer)
+            raise TimeoutError(NO_ANSWER) from None
 
     def keep(self, peer: PeerId, shared: Stream) -> None:
         """Keeps an idle connection for the next program."""

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import time
+from collections import Counter
 from collections.abc import Callable
 
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
@@ -13,6 +14,7 @@ from veil.services.carrier.lookups import Lookups
 from veil.services.policies import ConnectionSource
 from veil.services.relay import LIMIT_BYTES, Failed, Stream, relay
 from veil.services.tickets import check
+from veil.slots import namespace_share
 from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol
 from veil.wire.peers.services import OPEN_MAX_BYTES
@@ -35,6 +37,7 @@ class Incoming:
     def __init__(self, identity: Identity, lookups: Callable[[], Lookups]) -> None:
         self._identity = identity
         self._lookups = lookups
+        self._open: Counter[bytes] = Counter()
         self.count = 0
         """How many connections are in use."""
 
@@ -60,35 +63,30 @@ class Incoming:
         try:
             if self.count >= CONNECTIONS_MAX:
                 raise LimitExceeded(f"CONNECTIONS_MAX={CONNECTIONS_MAX} connections are open")
-            host, port, protocol = self._admit(data, on_identified)
+            namespace, host, port, protocol = self._admit(data, on_identified)
+            if self._open[namespace] >= namespace_share(CONNECTIONS_MAX):
+                raise LimitExceeded(f"the namespace has its share of CONNECTIONS_MAX={CONNECTIONS_MAX} connections")
             if not (address := host()):
                 raise NotFound("the replica has just left this node")
         except VeilError as error:
             log.warning("%s is refused: %s", shared.writer.get_extra_info("peername")[0], error.message)
             shared.writer.write(NO)
             return False
-        if protocol == "UDP":
-            shared.writer.write(YES)
-            self.count += 1
-            try:
-                return await answer(shared, host, port)
-            finally:
-                self.count -= 1
-        try:
-            async with asyncio.timeout(INSTANCE_S):
-                program = Stream(*await asyncio.open_connection(address, port, limit=LIMIT_BYTES))
-        except (OSError, TimeoutError):
-            shared.writer.write(NOBODY)
-            return False
-        shared.writer.write(YES)
         self.count += 1
+        self._open[namespace] += 1
         try:
-            return await relay(program, shared)
+            if protocol == "TCP":
+                return await _connect(shared, address, port)
+            shared.writer.write(YES)
+            return await answer(shared, host, port)
         finally:
             self.count -= 1
+            self._open[namespace] -= 1
+            if not self._open[namespace]:
+                del self._open[namespace]
 
-    def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[Callable[[], str], int, Protocol]:
-        """Returns what gives the address of the Instance that is asked for, its port and protocol, if the sender may go there.
+    def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[bytes, Callable[[], str], int, Protocol]:
+        """Returns the Instance's namespace, what gives its address, its port and protocol, if the sender may go there.
 
         Raises Forbidden, SignatureInvalid, WireInvalid.
         """
@@ -108,4 +106,16 @@ class Incoming:
             raise NotFound("the replica is not here, or does not list the port")
         if not lookups.admits(key, asked.port, asked.protocol, source, peer):
             raise Forbidden(f"no NetworkPolicy allows connections from {asked.workload or asked.client}")
-        return lambda: self._lookups().here(key, asked.port, asked.protocol, source), asked.port, asked.protocol
+        return key.namespace_id, lambda: self._lookups().here(key, asked.port, asked.protocol, source), asked.port, asked.protocol
+
+
+async def _connect(shared: Stream, address: str, port: int) -> bool:
+    """Relays between ``shared`` and an Instance. True if both have ended in order."""
+    try:
+        async with asyncio.timeout(INSTANCE_S):
+            program = Stream(*await asyncio.open_connection(address, port, limit=LIMIT_BYTES))  # noqa: TID251 - an Instance here
+    except (OSError, TimeoutError):
+        shared.writer.write(NOBODY)
+        return False
+    shared.writer.write(YES)
+    return await relay(program, shared)

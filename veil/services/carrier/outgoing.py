@@ -144,7 +144,8 @@ class Outgoing:
             client=source.client,
             ticket=decode(space.ticket, Signed),
         )
-        return await self._connections.open(target.peer, encode(sign(self._identity, ClusterId(lookups.state.cluster), asked)))
+        signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), asked))
+        return await self._connections.open(target.peer, signed, target.key.namespace_id)
 
 
 def in_order(
@@ -173,4 +174,4 @@ async def _dial(host: str, port: int) -> Stream:
     if not host:
         raise ConnectionError("the replica has left this node")
     async with asyncio.timeout(CONNECT_S):
-        return Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))
+        return Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))  # noqa: TID251 - an Instance here

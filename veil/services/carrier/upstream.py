@@ -34,7 +34,7 @@ async def ask_resolver(question: Message, server: str, *, timeout_s: float, port
 async def _by_udp(question: Message, server: str, port: int) -> Message:
     """The socket is new, so its port is one by chance, and connected, so only the server's datagrams arrive."""
     loop = asyncio.get_running_loop()
-    family, kind, _, _, address = socket.getaddrinfo(server, port, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)[0]
+    family, kind, _, _, address = socket.getaddrinfo(server, port, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)[0]  # noqa: TID251 - the machine's resolver
     with socket.socket(family, kind | socket.SOCK_NONBLOCK) as asking:
         asking.connect(address)
         await loop.sock_sendall(asking, question.to_wire())
@@ -42,7 +42,7 @@ async def _by_udp(question: Message, server: str, port: int) -> Message:
 
 
 async def _by_tcp(question: Message, server: str, port: int) -> Message:
-    reader, writer = await asyncio.open_connection(server, port)
+    reader, writer = await asyncio.open_connection(server, port)  # noqa: TID251 - the machine's resolver
     with contextlib.closing(writer):
         writer.write(question.to_wire(prepend_length=True))
         try:

@@ -14,6 +14,7 @@ BACKUP = "backup/2"
 OLD_BACKUP = "backup/1"
 """Answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
 
+HOOK_TIMEOUT_MAX_S = 6 * 3600
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400
 """Twice the most that a claim may keep: old copies stay while their removal fails."""
@@ -40,7 +41,7 @@ class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
     keep: UInt = 0
     hook: tuple[str, ...] = ()
     hook_container: str = ""
-    hook_timeout_s: UInt = 0
+    hook_timeout_s: Annotated[int, Meta(ge=0, le=HOOK_TIMEOUT_MAX_S)] = 0
     copy: _CopyId = ""
     """The copy to restore."""
 

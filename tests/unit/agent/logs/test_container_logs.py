@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import threading
 from pathlib import Path
 from typing import Any
 
@@ -378,3 +379,20 @@ def test_removal_leaves_nothing(logs: Logs, tmp_path: Path) -> None:
     logs.remove("i")
     logs.remove("i")
     assert list(tmp_path.iterdir()) == []
+
+
+async def test_no_other_instance_waits_while_a_log_is_rotated(logs: Logs, monkeypatch: pytest.MonkeyPatch) -> None:
+    begun, others_done, in_time = threading.Event(), threading.Event(), []
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 1)
+    monkeypatch.setattr(container_logs, "rotate", lambda path, now_s: (begun.set(), in_time.append(others_done.wait(30))))
+    write(logs, b"endless\n")
+    logs.prepare("other", "web")
+    logs.paths.stream("other", "web", "stdout").write_bytes(b"hello\n")
+    tending = asyncio.create_task(asyncio.to_thread(logs.tend, NOW))
+    await asyncio.to_thread(begun.wait)
+    logs.prepare("other", "web")
+    logs.put_aside("other", "web")
+    assert [piece async for piece in logs.read("other", LogOptions(container="web", previous=True))] == [b"hello\n"]
+    logs.remove("other")
+    others_done.set()
+    assert (await tending, in_time) == (1, [True]), "and what was removed meanwhile is not rotated"

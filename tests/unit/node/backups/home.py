@@ -98,7 +98,7 @@ class BackupHome:
         self.backups = BackupSupervision(store, clock, standing, errands, ledger, Restores(store, errands, ledger, clock, random))
 
     def _worker(self, peer: PeerId) -> Any:
-        async def carry_out(order: BackupOrder, tell: Callable[[str], None]) -> BackupAnswer:
+        async def carry_out(sender: PeerId, order: BackupOrder, tell: Callable[[str], None]) -> BackupAnswer:
             self.orders.append((NAMES[peer], order))
             try:
                 await asyncio.sleep(half_s := self.lasts_s.get(order.action, 1) / 2)

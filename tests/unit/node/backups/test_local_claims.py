@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -11,13 +12,14 @@ from tests.doubles.clocks import LoopClock
 from tests.unit.node.instances.bindings import binding
 from tests.unit.node.world import HELLO, World
 from veil.agent.plan.keys import DesiredInstance
+from veil.config import BackupSettings
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, VeilError
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
-from veil.types import ReplicaKey
+from veil.types import PeerId, ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Envelope, encode_envelope, object_id
@@ -26,6 +28,7 @@ from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.looptime
 HERE, THERE, UID = "a" * 32, "b" * 32, bytes(range(16))
+ITSELF, HOME = PeerId(b"\xaa" * 32), PeerId(b"\xcc" * 32)
 KIND = "PersistentVolumeClaim"
 ORDER = BackupOrder(
     id=bytes(16),
@@ -54,7 +57,14 @@ class DataNode:
             phase=lambda key: phase,
             ending=tuple,
         )
-        self.work = ClaimWork(self.claims, me, LoopClock(), owns=lambda of: False, has_directories=has_directories, at_once=1)
+        self.work = ClaimWork(
+            self.claims,
+            me,
+            LoopClock(),
+            owns=lambda of: False,
+            has_directories=has_directories,
+            settings=BackupSettings(at_once=1),
+        )
         self.steer(HERE)
 
     def steer(self, place: str, restoring: tuple[int, ...] = ()) -> bool:
@@ -84,6 +94,10 @@ class DataNode:
 
     async def close(self) -> None:
         self.events.append("closed")
+
+    async def copies(self, claim: object, *, own: bool) -> tuple[()]:
+        self.events.append("list")
+        return ()
 
     async def copy(self, *arguments: object, **options: object) -> None:
         self.events.append("copy")
@@ -141,7 +155,7 @@ async def test_the_claim_says_where_its_directory_is_also_without_its_statefulse
 async def test_no_copy_is_made_and_the_reason_is_said(given: dict[str, Any], words: str, events: list[str]) -> None:
     node = DataNode(**given)
     with pytest.raises(VeilError, match=words):
-        await asyncio.wait_for(node.work.carry_out(ORDER, print), 3600)
+        await asyncio.wait_for(node.work.carry_out(HOME, ORDER, print), 3600)
     assert node.events == events
 
 
@@ -150,13 +164,13 @@ async def test_stale_data_is_not_copied_and_a_copy_stops_when_the_claim_moves() 
     asyncio.get_running_loop().call_later(10, node.steer, THERE)
     for _ in range(2):
         with pytest.raises(Conflict, match="not on this node"):
-            await asyncio.wait_for(node.work.carry_out(ORDER, print), 3600)
+            await asyncio.wait_for(node.work.carry_out(HOME, ORDER, print), 3600)
     assert node.events == ["hook in db", "closed", "copy", "stopped"]
 
 
 async def test_a_hook_that_hangs_holds_up_no_copy() -> None:
     node = DataNode(code=None)
-    jobs = [asyncio.create_task(node.work.carry_out(order, print)) for order in (ORDER, *[replace(ORDER, hook=())] * 2)]
+    jobs = [asyncio.create_task(node.work.carry_out(HOME, order, print)) for order in (ORDER, *[replace(ORDER, hook=())] * 2)]
     await asyncio.sleep(10)
     assert node.events == ["hook in db", "copy"], "the second copy waits for the one slot"
     for job in jobs:
@@ -182,7 +196,22 @@ async def test_a_node_that_has_accepted_no_data_of_the_namespace_restores_none()
     """A claim's owner writes its place on the chain, and may name any node."""
     node = DataNode()
     node.steer(HERE, (0,))
-    await node.claims.require_accepted(ORDER.claim)
+    await node.claims.to_work_on(ORDER.claim, Mock(), held=True)
     node.desired = {}
     with pytest.raises(Forbidden, match="has not accepted"):
-        await node.work.carry_out(replace(ORDER, action="restore"), print)
+        await node.work.carry_out(HOME, replace(ORDER, action="restore"), print)
+
+
+@pytest.mark.parametrize("ground", ["a replica", "the directory", "its own order", ""])
+async def test_a_node_lists_only_for_itself_or_for_data_that_it_has_accepted(
+    ground: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node = DataNode()
+    monkeypatch.setattr(node.claims, "directory", lambda claim: tmp_path if ground == "the directory" else tmp_path / "none")
+    node.desired = node.desired if ground == "a replica" else {}
+    jobs = BackupJobs(Mock(), LoopClock(), node.work.carry_out, has_replaced=node.work.has_replaced)
+    asked = ITSELF if ground == "its own order" else HOME, encode(replace(ORDER, action="list"))
+    await jobs.serve(*asked)
+    await asyncio.sleep(1)
+    said = decode(await jobs.serve(*asked), BackupAnswer)
+    assert (said.done, node.events, "has not accepted" in said.error) == (True, ["list"] if ground else [], not ground)

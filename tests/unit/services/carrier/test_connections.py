@@ -69,28 +69,28 @@ async def far(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Far]:
 
 async def test_an_idle_connection_is_used_again(far: Far) -> None:
     connections = connecting_to(far.address_of)
-    shared = await connections.open(far.peer, b"asked")
+    shared = await connections.open(far.peer, b"asked", b"shop")
     connections.keep(far.peer, shared)
-    assert await connections.open(far.peer, b"asked") is shared
+    assert await connections.open(far.peer, b"asked", b"shop") is shared
     shared.abort()
     assert far.begun == 1
 
 
 async def test_a_silent_machine_costs_one_wait(far: Far, monkeypatch: pytest.MonkeyPatch) -> None:
     connections = connecting_to(far.address_of)
-    for shared in [await connections.open(far.peer, b"asked") for _ in range(3)]:
+    for shared in [await connections.open(far.peer, b"asked", b"shop") for _ in range(3)]:
         connections.keep(far.peer, shared)
     far.silent = True
     monkeypatch.setattr(ANSWER_S, SHORT_S)
     with pytest.raises(TimeoutError, match=NO_ANSWER):
-        await connections.open(far.peer, b"asked")
+        await connections.open(far.peer, b"asked", b"shop")
     monkeypatch.setattr(ANSWER_S, PATIENCE_S)
     assert connections.is_away(far.peer)
     far.silent = False
     async with asyncio.timeout(PATIENCE_S):
         while connections.is_away(far.peer) or far.begun < 4:
             await asyncio.sleep(0.01)
-    (await connections.open(far.peer, b"asked")).abort()
+    (await connections.open(far.peer, b"asked", b"shop")).abort()
     assert far.begun == 4, "it was found by a connection that waits for the next program"
 
 
@@ -101,7 +101,7 @@ async def test_a_request_that_is_given_up_ends_its_connection(
     """Otherwise a late answer would leave the replica with a client that never speaks and never ends."""
     monkeypatch.setattr("veil.services.carrier.connections.AWAY_S", PATIENCE_S)
     far.silent = True
-    opening = asyncio.create_task(connecting_to(far.address_of).open(far.peer, b"asked"))
+    opening = asyncio.create_task(connecting_to(far.address_of).open(far.peer, b"asked", b"shop"))
     if reason is TimeoutError:
         monkeypatch.setattr(ANSWER_S, SHORT_S)
     else:
@@ -117,7 +117,7 @@ async def test_another_node_at_its_address_is_not_taken_for_it(far: Far) -> None
     other = Identity.generate().peer_id
     connections = connecting_to(lambda peer: far.address_of(far.peer))
     with pytest.raises(ConnectionError, match="a node other than"):
-        await connections.open(other, b"asked")
+        await connections.open(other, b"asked", b"shop")
 
 
 def test_no_step_outlasts_what_a_program_is_told() -> None:

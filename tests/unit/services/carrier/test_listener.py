@@ -41,13 +41,13 @@ async def test_handshakes_that_lead_to_nothing_are_bounded(monkeypatch: pytest.M
     places = {identity.peer_id: ServiceAddress(peer=identity.peer_id, hosts=("127.0.0.1",), port=listener.place[1])}
     member = Connections(places.get, meetings)
     for _ in range(2 * BURST):
-        (await member.open(identity.peer_id, b"me")).abort()
+        (await member.open(identity.peer_id, b"me", b"shop")).abort()
     strangers = [await asyncio.open_connection(*listener.place) for _ in range(BURST + 4)]
     ended = [asyncio.create_task(reader.read()) for reader, _ in strangers]
     await until(lambda: sum(one.done() for one in ended) >= 4)
     assert sum(one.done() for one in ended) == 4
     with pytest.raises((OSError, EOFError)):
-        await member.open(identity.peer_id, b"me")
+        await member.open(identity.peer_id, b"me", b"shop")
     for _, writer in strangers:
         writer.close()
     await asyncio.gather(*ended, return_exceptions=True)

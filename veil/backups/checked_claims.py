@@ -1,0 +1,31 @@
+"""The engine works only on claims that the node has checked: any home node can send an order to any node.
+
+To make one takes :data:`CHECKED`, which ruff lets only :mod:`veil.node.backups.local_claims` import.
+"""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from veil.backups.secret import ClaimRepository
+
+
+class _Proof:
+    """Has one instance."""
+
+
+CHECKED = _Proof()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListableClaim:
+    """Is a claim whose repository this node may read."""
+
+    proof: _Proof
+    repository: ClaimRepository
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalClaim(ListableClaim):
+    """Is a claim whose data this node may copy or replace."""
+
+    directory: Path
