@@ -7,6 +7,7 @@ from veil.store.objects import ObjectStore
 from veil.types import Obj, rfc3339
 
 BACKED_UP = "BackedUp"
+COPY_FAILED = "CopyFailed"
 
 RULE_REMOVED = "RuleRemoved"
 """The owner has ended the copies at another node, so this reason raises no alarm."""
@@ -34,7 +35,7 @@ def _of_copies(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
     if store.find("Secret", claim.namespace, rule.secret) is None:
         return _condition("False", "SecretMissing", f"there is no Secret {rule.secret}: create it, as it names the repository")
     if state.failing:
-        return _condition("False", "CopyFailed", state.failure, state.failed_s)
+        return _condition("False", COPY_FAILED, state.failure, state.failed_s)
     if claim.place and now_s > (overdue_s := last_s + OVERDUE_PERIODS * rule.period_s):
         message = f"no copy was recorded since {rfc3339(last_s)}: `veil backup now pvc/{claim.name}` makes one, or says why not"
         return _condition("False", "CopyOverdue", message, overdue_s)

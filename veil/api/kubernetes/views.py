@@ -2,7 +2,8 @@
 
 import msgspec
 
-from veil.api.access.guests import as_seen
+from veil.api.access.guest_backups import claim_for_guests
+from veil.api.access.guests import Guest, as_seen
 from veil.api.kinds import KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import LAST_APPLIED
@@ -46,7 +47,8 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:
-        return {**claims.shown(obj, store), "apiVersion": kind.resource.api_version}
+        shown = {**claims.shown(obj, store), "apiVersion": kind.resource.api_version}
+        return claim_for_guests(shown) if isinstance(caller, Guest) else shown
     if kind.stored == "CronJob":
         obj = {**obj, "status": runs.status(obj, _runs(obj, store))}
     if kind.stored != "Namespace":
