@@ -38,7 +38,7 @@ from veil.mesh.control import (
 )
 from veil.mesh.feed import Feed
 from veil.mesh.listening import Addressing, ListenPorts
-from veil.mesh.messages import PROTOCOL_NAME_MAX
+from veil.mesh.messages import DEADLINE_MAX_S, PROTOCOL_NAME_MAX
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach, Trial
 from veil.mesh.sealing import open_reply, open_request, seal_reply, seal_request
 from veil.types import PEER_ID_BYTES, ClusterId, Digest, PeerId, Random, SystemRandom
@@ -300,11 +300,12 @@ class LibP2PMesh:
 
     async def _serve(self, head: Serve, sealed: bytes) -> None:
         status, reply = "failed", b""
+        deadline_s = min(DEADLINE_MAX_S, head.deadline_ms / 1000)
         try:
-            async with asyncio.timeout(head.deadline_ms / 1000):
+            async with asyncio.timeout(deadline_s):
                 status, reply = await self._answer(PeerId(head.peer), head.protocol, sealed)
         except TimeoutError:
-            logger.info("a peer's request for %s was not answered within %.0f s", head.protocol, head.deadline_ms / 1000)
+            logger.info("a peer's request for %s was not answered within %.0f s", head.protocol, deadline_s)
         except Exception as error:
             logger.warning("serving %s to a peer failed: %s", head.protocol, type(error).__name__, exc_info=error)
         self._child.send(Served(call=head.call, status=status), reply)  # type: ignore[arg-type]

@@ -39,6 +39,9 @@ PROTOCOL_NAME_MAX = 64
 ProtocolName = Annotated[str, Meta(min_length=1, max_length=PROTOCOL_NAME_MAX)]
 Nonce = Annotated[bytes, Meta(min_length=16, max_length=16)]
 
+DEADLINE_MAX_S = 600.0
+"""How long a node works on a request, whatever deadline the peer names."""
+
 
 class Statement(Message, frozen=True, tag="veil/swim-claim.1"):
     """One statement about ``peer`` at ``incarnation``.

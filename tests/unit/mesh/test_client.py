@@ -1,12 +1,16 @@
 """The node's side of the mesh, without a meshd."""
 
+import asyncio
 import threading
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
 from veil.mesh.client import READ_AT_ONCE_MAX_BYTES, LibP2PMesh
+from veil.mesh.control import Serve
+from veil.mesh.messages import DEADLINE_MAX_S
 from veil.types import ClusterId
 
 
@@ -22,3 +26,13 @@ async def test_only_a_large_content_is_read_in_a_thread(tmp_path, monkeypatch, s
     monkeypatch.setattr(BlobStore, "read", noted)
     assert await mesh.get(digest) == bytes(size_bytes)
     assert [thread is threading.current_thread() for thread in threads] == [on_the_loop]
+
+
+@pytest.mark.looptime
+async def test_a_peer_cannot_name_an_endless_deadline(tmp_path, monkeypatch):
+    mesh, loop = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path), asyncio.get_running_loop()
+    monkeypatch.setattr(mesh, "_child", Mock(drain=AsyncMock()))
+    monkeypatch.setattr(mesh, "_answer", lambda *asked: asyncio.sleep(2 * DEADLINE_MAX_S, ("ok", b"")))
+    began_s = loop.time()
+    await mesh._serve(Serve(call=1, peer=bytes(32), protocol="view/1", deadline_ms=10**12), b"")
+    assert loop.time() - began_s == pytest.approx(DEADLINE_MAX_S)

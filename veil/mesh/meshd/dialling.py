@@ -94,7 +94,7 @@ async def _connect(place: TcpAddress, *, away: bool) -> trio.SocketStream:
     with trio.move_on_after(ANSWER_TIMEOUT_S):
         for one in await resolve(place, away=away):
             try:
-                stream = await trio.open_tcp_stream(one.host, one.port)
+                stream = await trio.open_tcp_stream(one.host, one.port)  # noqa: TID251 - a member, which proves its key
                 notice_breaks(stream)
                 return stream
             except OSError as error:

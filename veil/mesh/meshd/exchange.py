@@ -17,14 +17,11 @@ from veil.mesh.budget import Buckets
 from veil.mesh.meshd.host import Host
 from veil.mesh.meshd.pool import STREAMS_PER_PEER_MAX, Pool
 from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import REQUEST_PROTOCOL, SEALED_MAX_BYTES, ReplyHead, RequestHead
+from veil.mesh.messages import DEADLINE_MAX_S, REQUEST_PROTOCOL, SEALED_MAX_BYTES, ReplyHead, RequestHead
 from veil.types import PeerId
 
 FRAME_TIMEOUT_S = 30.0
 """From the first byte of a request, its head's included, to its last: a peer that dribbles is cut off."""
-
-DEADLINE_MAX_S = 600.0
-"""A request is served no longer than this, whatever it asks for."""
 
 STREAMS_SERVED_MAX = 32
 """Streams of one peer that are served at a time: twice what a well-behaved peer opens."""

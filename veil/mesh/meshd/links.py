@@ -98,8 +98,8 @@ class PeerLinks:
         """Who could not be dialled the last time and was brought."""
         self.on_unreachable: Callable[[PeerId], None] = lambda peer: None
         """Called when a peer could not be reached."""
-        self._mending = trio.CapacityLimiter(MENDED_AT_ONCE)
-        self._turns = trio.CapacityLimiter(DIALS_AT_ONCE)
+        self._mending = trio.CapacityLimiter(MENDED_AT_ONCE)  # noqa: TID251 - this node's own dials of members
+        self._turns = trio.CapacityLimiter(DIALS_AT_ONCE)  # noqa: TID251 - this node's own dials of members
 
     def noticed(self, peer: PeerId) -> None:
         """The host saw a connection with ``peer`` come or go."""

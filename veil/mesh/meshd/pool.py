@@ -27,7 +27,7 @@ class Pool:
         self._links = links
         self._protocol = protocol
         self._idle: defaultdict[PeerId, list[Wire]] = defaultdict(list)
-        self._limits: defaultdict[PeerId, trio.CapacityLimiter] = defaultdict(lambda: trio.CapacityLimiter(STREAMS_PER_PEER_MAX))
+        self._limits: defaultdict[PeerId, trio.CapacityLimiter] = defaultdict(lambda: trio.CapacityLimiter(STREAMS_PER_PEER_MAX))  # noqa: TID251 - one for each member
 
     def forget(self, peer: PeerId) -> None:
         """The connection is gone, and its streams with it."""
