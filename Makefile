@@ -65,11 +65,12 @@ test-all: setup ## every test but the slow proofs below (50 minutes at most; roo
 soak-seeds: setup ## the same with a fresh seed (SEED= replays)
 	@$(FRESH) $(SUITE) quick rest
 
-lint: setup ## ruff, mypy strict, the layers
+lint: setup ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
+	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/wire/test_durations.py
 
 unit: setup ## all logic in virtual time, long simulations too
 	@$(SUITE) unit long

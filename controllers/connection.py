@@ -40,7 +40,7 @@ def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
 async def login(**_: Any) -> kopf.AiohttpSession:
     """kopf watches over the same socket. Each event costs it a millisecond, so it is sent none that handlers ignore."""
     connector = aiohttp.UnixConnector(str(config().socket), limit=0)
-    session = aiohttp.ClientSession(connector=connector, headers={PLAN_HEADER: "true"})
+    session = aiohttp.ClientSession(connector=connector, headers={PLAN_HEADER: "true"})  # noqa: TID251 - this node's own API
     return kopf.AiohttpSession(server="http://localhost", aiohttp_session=session, default_namespace="default")
 
 

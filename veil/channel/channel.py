@@ -146,7 +146,7 @@ class Channel:
         mine = [
             (settle, row) for settle, row in (*ahead, *hidden) if self._members.settler(row.object_id[:16]) == self._members.own
         ]
-        at_once = asyncio.Semaphore(SETTLED_AT_ONCE)
+        at_once = asyncio.Semaphore(SETTLED_AT_ONCE)  # noqa: TID251 - one batch of this node's own transactions
 
         async def write(settle: Callable[[ObjectRow], Awaitable[object]], row: ObjectRow) -> bool:
             async with at_once:

@@ -57,7 +57,7 @@ class Spreading:
         task.add_done_callback(self._telling.discard)
 
     async def _tell_all(self, payload: bytes) -> None:
-        at_once = asyncio.Semaphore(AT_ONCE)
+        at_once = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only this call fills it
 
         async def tell(peer: PeerId) -> None:
             async with at_once:

@@ -27,7 +27,7 @@ class ApiClient:
 
     def __init__(self, config: KubeConfig) -> None:
         self._config = config
-        self._session: aiohttp.ClientSession | None = None
+        self._session: aiohttp.ClientSession | None = None  # noqa: TID251 - the user names the node
         self._living: asyncio.Task[None] | None = None
         """One question for a sign of life, for all requests that wait."""
 
@@ -189,9 +189,9 @@ class ApiClient:
         body = None if call.body is None else io.BytesIO(call.body)
         return self._open().request(call.method, base + call.target, data=body, headers=headers, timeout=timeout)
 
-    def _open(self) -> aiohttp.ClientSession:
+    def _open(self) -> aiohttp.ClientSession:  # noqa: TID251 - the user names the node
         if self._session is None:
-            self._session = aiohttp.ClientSession(connector=connector(self._config))
+            self._session = aiohttp.ClientSession(connector=connector(self._config))  # noqa: TID251 - the user names the node
         return self._session
 
 

@@ -19,7 +19,7 @@ def connector(config: KubeConfig) -> aiohttp.BaseConnector:
     """For any number of connections at a time. Raises ConfigInvalid for a damaged certificate authority."""
     if (path := config.socket) is not None:
         return aiohttp.UnixConnector(str(path), limit=0)
-    return aiohttp.TCPConnector(ssl=tls_context(config), limit=0, socket_factory=_socket)
+    return aiohttp.TCPConnector(ssl=tls_context(config), limit=0, socket_factory=_socket)  # noqa: TID251 - the user names the node
 
 
 def _socket(address: aiohttp.AddrInfoType) -> socket.socket:

@@ -86,7 +86,7 @@ async def open_socket(
     base = "http://localhost" if config.socket is not None else config.server
     url = f"{base}{path_and_query}"
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
-    async with aiohttp.ClientSession(connector=connector(config), timeout=timeout) as session:
+    async with aiohttp.ClientSession(connector=connector(config), timeout=timeout) as session:  # noqa: TID251 - the user names the node
         try:
             socket = await session.ws_connect(url, protocols=(protocol,), headers=headers, max_msg_size=0)
         except aiohttp.WSServerHandshakeError as error:
@@ -97,7 +97,7 @@ async def open_socket(
             yield socket
 
 
-async def _said(session: aiohttp.ClientSession, url: str, headers: dict[str, str]) -> bytes:
+async def _said(session: aiohttp.ClientSession, url: str, headers: dict[str, str]) -> bytes:  # noqa: TID251 - the user names the node
     """Why the connection was refused: a handshake's answer has no body that could be read."""
     async with session.get(url, headers=headers) as response:
         return await response.read()

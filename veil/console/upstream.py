@@ -24,7 +24,7 @@ class Upstream:
         self._base = "http://localhost" if config.socket is not None else config.server
         token = {"Authorization": f"Bearer {config.token.reveal().decode()}"} if config.token else {}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
-        self._session = aiohttp.ClientSession(connector=connector(config), headers=token, timeout=timeout, auto_decompress=False)
+        self._session = aiohttp.ClientSession(connector=connector(config), headers=token, timeout=timeout, auto_decompress=False)  # noqa: TID251 - the user names the node
 
     async def close(self) -> None:
         await self._session.close()

@@ -115,7 +115,7 @@ async def together(
     work: Callable[[Identity], Awaitable[T]], identities: Iterable[Identity]
 ) -> tuple[dict[Identity, T], Mapping[Identity, VeilError]]:
     """Does the same with several objects, some at a time. Returns what came of each, and what went wrong with the others."""
-    room = asyncio.Semaphore(AT_ONCE)
+    room = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only one source's objects fill it
     done: dict[Identity, T] = {}
     failed: dict[Identity, VeilError] = {}
 

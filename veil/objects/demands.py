@@ -156,7 +156,7 @@ class Demands:
         await self.sweep()
         running = {(one.object_id, one.generation): one for one in held if one.state == "bound" and one.template}
         wanted = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has(row, keys)]
-        at_once, made = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_Made | None]()
+        at_once, made = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_Made | None]()  # noqa: TID251 - only this call fills it
 
         async def make(row: ObjectRow, keys: EpochKeys) -> None:
             found = None

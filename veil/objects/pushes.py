@@ -29,7 +29,7 @@ class Pushes:
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
-        self._room: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(AT_ONCE))
+        self._room: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(AT_ONCE))  # noqa: TID251 - one for each member
         self._patience: defaultdict[PeerId, set[Patience]] = defaultdict(set)
         """The time limits of the pushes that are on their way to each member."""
         self._given_up_s: dict[PeerId, float] = {}

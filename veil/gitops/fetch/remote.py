@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar, cast
 
 import aiohttp
+from aiohttp import ClientSession  # noqa: TID251 - `connections` makes each, with the rules of veil.outbound
 from dulwich.errors import GitProtocolError, HangupException, NotGitRepository
 from dulwich.object_store import peel_sha
 from dulwich.repo import Repo
@@ -51,13 +52,13 @@ def reached(remote: Remote) -> Hosts:
     return ANYWHERE if proxy_for(https.address(remote)) else remote.hosts
 
 
-def connections(hosts: Hosts = ANYWHERE) -> aiohttp.ClientSession:
+def connections(hosts: Hosts = ANYWHERE) -> ClientSession:
     """Keeps https connections from one question to the next. Close it in the end."""
-    return aiohttp.ClientSession(connector=connector(hosts, keepalive_timeout=KEPT_S), cookie_jar=aiohttp.DummyCookieJar())
+    return ClientSession(connector=connector(hosts, keepalive_timeout=KEPT_S), cookie_jar=aiohttp.DummyCookieJar())
 
 
 async def resolve(
-    remote: Remote, ref: Ref, *, session: aiohttp.ClientSession | None = None, deadline_s: float = DEADLINE_S
+    remote: Remote, ref: Ref, *, session: ClientSession | None = None, deadline_s: float = DEADLINE_S
 ) -> ResolvedRef:
     """Returns the commit that ``ref`` is now. ``session``: see :func:`connections`.
 
@@ -84,9 +85,7 @@ async def resolve(
             ) from None
 
 
-async def _asked(
-    remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession | None, choose: Callable[[Refs], T]
-) -> T:
+async def _asked(remote: Remote, prefixes: Sequence[str], session: ClientSession | None, choose: Callable[[Refs], T]) -> T:
     """Returns what ``choose`` makes of all refs with these prefixes, and perhaps others."""
     match remote.parts.scheme:
         case "https":
@@ -117,7 +116,7 @@ async def _worked_out(read: Callable[[], T], size: int) -> T:
     return read() if size <= READ_AT_ONCE_BYTES else await asyncio.get_running_loop().run_in_executor(_READERS, read)
 
 
-async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession, choose: Callable[[Refs], T]) -> T:
+async def _over_https(remote: Remote, prefixes: Sequence[str], session: ClientSession, choose: Callable[[Refs], T]) -> T:
     url, data = await _exchange(remote, session, "GET", https.address(remote) + https.REFS)
     ask, found = await _greeted(data, prefixes, choose)
     if not ask:
@@ -127,7 +126,7 @@ async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.
 
 
 async def _exchange(
-    remote: Remote, session: aiohttp.ClientSession, method: str, url: str, body: bytes | None = None
+    remote: Remote, session: ClientSession, method: str, url: str, body: bytes | None = None
 ) -> tuple[str, bytes]:
     """Returns the answer, and the address that gave it: a renamed repository has another one."""
     remote.hosts.check_address(remote.host)

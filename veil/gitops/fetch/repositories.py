@@ -54,8 +54,8 @@ class Repositories:
         self._listed = tuple(hosts)
         self._owns = owns
         self._local = [path.resolve() for path in local]
-        self._sessions: dict[Hosts, aiohttp.ClientSession] = {}
-        self._places = asyncio.Semaphore(AT_ONCE)
+        self._sessions: dict[Hosts, aiohttp.ClientSession] = {}  # noqa: TID251 - veil.outbound judges its addresses
+        self._places = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - any source can fill it, and none waits beyond PATIENCE_S
 
     async def resolve(self, source: Obj) -> ResolvedRef:
         """Returns the commit that the source's ref names now: see :func:`veil.gitops.fetch.remote.resolve`."""

@@ -211,7 +211,7 @@ def _connecting_to(hosts: Hosts) -> type[urllib3.HTTPSConnectionPool]:
     return Pool
 
 
-def _pool(remote: Remote) -> urllib3.PoolManager:
+def _pool(remote: Remote) -> urllib3.PoolManager:  # noqa: TID251 - veil.outbound judges its addresses
     options: dict[str, Any] = {
         "ssl_context": https.trust(remote.ca),
         "timeout": urllib3.Timeout(connect=SILENCE_S, read=SILENCE_S),
@@ -221,7 +221,7 @@ def _pool(remote: Remote) -> urllib3.PoolManager:
         remote.hosts.check_address(remote.host)
         login = unquote(urlsplit(proxy).netloc.rpartition("@")[0])
         return urllib3.ProxyManager(proxy, proxy_headers=urllib3.make_headers(proxy_basic_auth=login or None), **options)
-    pool = urllib3.PoolManager(**options)
+    pool = urllib3.PoolManager(**options)  # noqa: TID251 - veil.outbound judges its addresses
     pool.pool_classes_by_scheme = {"https": _connecting_to(remote.hosts)}
     return pool
 

@@ -35,7 +35,7 @@ async def answers(host: str, port: int) -> bool:
     """True if a connection to ``host`` and ``port`` is accepted."""
     try:
         async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(host, port)
+            _, writer = await asyncio.open_connection(host, port)  # noqa: TID251 - a member's address
     except (OSError, TimeoutError):
         return False
     writer.close()

@@ -36,7 +36,7 @@ class DockerConnection:
 
     def __init__(self, socket: Path) -> None:
         self.socket = socket
-        self._session = aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(socket), limit=0))
+        self._session = aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(socket), limit=0))  # noqa: TID251 - VEIL_DOCKER_SOCKET
         self._path = ""
 
     async def close(self) -> None:

@@ -68,7 +68,7 @@ class DockerRuntime:
         self._namespace = namespace
         self._registries = registries or Registries()
         self._locks = Locks()
-        self._inspects = asyncio.Semaphore(INSPECTS_AT_ONCE)
+        self._inspects = asyncio.Semaphore(INSPECTS_AT_ONCE)  # noqa: TID251 - the node's own listings fill it
 
     async def start_driver(self) -> None:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)

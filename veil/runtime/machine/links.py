@@ -45,7 +45,7 @@ class Links:
         self._leases = leases
         self._subnet = subnet
         self._gateway = gateway
-        self._making, self._removing = asyncio.Semaphore(AT_ONCE), asyncio.Semaphore(AT_ONCE)
+        self._making, self._removing = asyncio.Semaphore(AT_ONCE), asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
 
     async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
         """Gives ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed."""

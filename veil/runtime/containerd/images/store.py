@@ -175,7 +175,7 @@ class ContainerdImages:
     async def _ingest(
         self, name: str, source: ImageSource, manifest: Manifest, *, labels: Mapping[str, str] = MappingProxyType({})
     ) -> None:
-        slots = asyncio.Semaphore(PARALLEL_BLOBS)
+        slots = asyncio.Semaphore(PARALLEL_BLOBS)  # noqa: TID251 - only one image's blobs fill it
         async with self._connection.lease() as lease:
 
             async def fetch(descriptor: Descriptor) -> None:

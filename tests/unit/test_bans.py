@@ -1,0 +1,37 @@
+"""The product uses a banned name only on a line that says why. A wider exception would cover each later ban too."""
+
+import re
+import tomllib
+
+import pytest
+
+from tests.unit.test_structure import ROOT, product
+
+RULE = "TID251"
+_NOQA = re.compile(
+    r"#\s*(?P<file>(?:ruff|flake8)\s*:\s*)?noqa(?P<codes>:\s*[A-Z]+\d+(?:[, ]+[A-Z]+\d+)*)?(?P<reason> - \S)?", re.I
+)
+
+
+def is_unexplained(line: str) -> bool:
+    if found := _NOQA.search(line):
+        return not found["codes"] or (RULE in found["codes"] and bool(found["file"] or not found["reason"]))
+    return "ruff:" in line and RULE in line
+
+
+def test_no_folder_or_file_of_the_product_is_exempt() -> None:
+    lint = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["ruff"]["lint"]
+    ignored = {"**": lint["ignore"], **lint["per-file-ignores"], **lint.get("extend-per-file-ignores", {})}
+    exempt = {files for files, codes in ignored.items() if any(code == "ALL" or RULE.startswith(code) for code in codes)}
+    assert (RULE in lint["select"], exempt) == (True, {"tests/**", "bench/**"})
+
+
+def test_each_exception_has_a_reason() -> None:
+    assert [(name, line) for name, source in product().items() for line in source.splitlines() if is_unexplained(line)] == []
+
+
+@pytest.mark.parametrize(
+    "comment", ["noqa", "noqa: TID251", "noqa: S105, TID251", "ruff: noqa: TID251 - why", "ruff: disable[TID251]"]
+)
+def test_what_is_no_reason(comment: str) -> None:
+    assert is_unexplained(f"# {comment}")
