@@ -2,11 +2,11 @@
 
 import re
 import tomllib
+from pathlib import Path
 
 import pytest
 
-from tests.unit.test_structure import ROOT, product
-
+ROOT = Path(__file__).parents[2]
 RULE = "TID251"
 _NOQA = re.compile(
     r"#\s*(?P<file>(?:ruff|flake8)\s*:\s*)?noqa(?P<codes>:\s*[A-Z]+\d+(?:[, ]+[A-Z]+\d+)*)?(?P<reason> - \S)?", re.I
@@ -27,7 +27,9 @@ def test_no_folder_or_file_of_the_product_is_exempt() -> None:
 
 
 def test_each_exception_has_a_reason() -> None:
-    assert [(name, line) for name, source in product().items() for line in source.splitlines() if is_unexplained(line)] == []
+    files = [path for folder in ("veil", "controllers") for path in (ROOT / folder).rglob("*.py")]
+    assert len(files) > 500
+    assert [(path, line) for path in files for line in path.read_text().splitlines() if is_unexplained(line)] == []
 
 
 @pytest.mark.parametrize(

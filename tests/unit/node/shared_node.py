@@ -12,7 +12,7 @@ from typing import Any, cast
 from unittest.mock import Mock
 
 from tests.doubles.runtime import FakeRuntime, FakeSession
-from tests.unit.agent.conftest import FakePlugins, Host, instance
+from tests.unit.agent.host import FakePlugins, Host, instance
 from tests.unit.node.world import World
 from veil.agent.plan.keys import DesiredInstance
 from veil.backups.checked_claims import LocalClaim
