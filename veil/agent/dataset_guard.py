@@ -187,7 +187,9 @@ class DatasetGuard:
         for terms in asked.terms:
             why = terms.objection(program)
             if why and terms.dataset.signers:
-                verdict = self._admission.images.verdict(program, terms.dataset.signers, login, own=asked.plan.own)
+                verdict = self._admission.images.verdict(
+                    program, terms.dataset.signers, login, own=asked.plan.own, namespace_id=asked.key.namespace_id
+                )
                 if verdict is None:
                     raise Forbidden(f"dataset {terms.dataset.name}: the site is verifying the image's signature", hint="wait")
                 if verdict.signer is not None:

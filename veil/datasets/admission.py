@@ -77,7 +77,8 @@ class DatasetAdmission:
         if terms.knows_image(program.digests):
             return None
         if digest and terms.dataset.signers:
-            if (verdict := self.images.verdict(program, terms.dataset.signers, None, own=own)) is None:
+            verdict = self.images.verdict(program, terms.dataset.signers, None, own=own, namespace_id=workload[:16])
+            if verdict is None:
                 return SiteRule.RULES_PENDING
             if verdict.signer is None and not self.images.can_verify:
                 return SiteRule.DATASET_UNAVAILABLE

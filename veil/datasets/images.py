@@ -44,10 +44,16 @@ class DatasetImages:
         return self._manifests.get((image, own))
 
     def verdict(
-        self, program: DatasetProgram, signers: tuple[ImageSigner, ...], login: RegistryLogin | None, *, own: bool
+        self,
+        program: DatasetProgram,
+        signers: tuple[ImageSigner, ...],
+        login: RegistryLogin | None,
+        *,
+        own: bool,
+        namespace_id: bytes,
     ) -> SignatureVerdict | None:
         """Returns which of ``signers`` has signed the program's image; None while that is being found out."""
-        return self._verifier.known(ImageToVerify(program.image, program.digest, login, own), signers)
+        return self._verifier.known(ImageToVerify(program.image, program.digest, login, own, namespace_id), signers)
 
     async def _look_up(self, image: str, own: bool) -> None:
         try:

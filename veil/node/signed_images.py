@@ -83,7 +83,7 @@ class SignedImages:
 
     def refusal(self, request: ImageRequest, manifest: str, key: ReplicaKey, wake: Callable[[], None]) -> Refusal | None:
         """Implements :meth:`veil.agent.machine.image_pulls.ImagePolicy.signature_refusal`."""
-        image = ImageToVerify(request.image, manifest, request.login, request.own)
+        image = ImageToVerify(request.image, manifest, request.login, request.own, key.namespace_id)
         for rule in self._rules():
             verdict = self.verifier.known(image, rule.signers, wake) if rule.signers else SignatureVerdict(None, "no signer")
             if verdict is None:

@@ -58,7 +58,7 @@ class Hosts(msgspec.Struct, frozen=True):
 
     def addresses_of(self, server: Server, port: int) -> list[str]:
         """Where to connect to, the best first; blocks. Raises Forbidden, and OSError for a name that is not known."""
-        answers: list[Any] = socket.getaddrinfo(server.host, port, type=socket.SOCK_STREAM)
+        answers: list[Any] = socket.getaddrinfo(server.host, port, type=socket.SOCK_STREAM)  # noqa: TID251 - this package judges the addresses
         return self.allowed(server, ((answer[4][0], answer[4][0]) for answer in answers))
 
     def check_address(self, server: Server) -> None:

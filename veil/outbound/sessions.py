@@ -45,7 +45,7 @@ class Requests:
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_s, sock_read=silence_s)
         self._kept_s = kept_s
         self._packed = packed
-        self.__sessions: dict[bool, aiohttp.ClientSession] = {}
+        self.__sessions: dict[bool, aiohttp.ClientSession] = {}  # noqa: TID251 - this package judges the addresses
 
     async def __aenter__(self) -> "Requests":
         return self
@@ -81,11 +81,11 @@ class Requests:
             ) as response:
                 yield ServerAnswer(response)
 
-    def __session(self, *, by_proxy: bool) -> aiohttp.ClientSession:
+    def __session(self, *, by_proxy: bool) -> aiohttp.ClientSession:  # noqa: TID251 - this package judges the addresses
         if by_proxy not in self.__sessions:
             resolver = _Resolver(ANYWHERE if by_proxy else self._hosts)
-            self.__sessions[by_proxy] = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(keepalive_timeout=self._kept_s, limit=0, resolver=resolver),
+            self.__sessions[by_proxy] = aiohttp.ClientSession(  # noqa: TID251 - this package judges the addresses
+                connector=aiohttp.TCPConnector(keepalive_timeout=self._kept_s, limit=0, resolver=resolver),  # noqa: TID251 - this package judges the addresses
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=self._timeout,
                 auto_decompress=self._packed,

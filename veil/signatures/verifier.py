@@ -7,7 +7,7 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import NamedTuple
 
-from veil.errors import ImageUnavailable, VeilError
+from veil.errors import DeadlineExceeded, ImageUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.reference import has_registry, parse_reference
 from veil.runtime.images.registries import Registries
@@ -15,6 +15,7 @@ from veil.signatures.cosign import Cosign
 from veil.signatures.signers import ImageSigner
 from veil.signatures.stored import signatures_of
 from veil.signatures.verified import VerifiedImages
+from veil.slots import NamespaceSlots
 from veil.types import Clock
 
 log = logging.getLogger(__name__)
@@ -43,6 +44,8 @@ class ImageToVerify(NamedTuple):
     """The workload's own."""
     own: bool = False
     """True for a namespace of this node's operator, which has the operator's registries and logins."""
+    namespace_id: bytes = b""
+    """The namespace in whose turn it is verified."""
 
 
 class SignatureVerdict(NamedTuple):
@@ -65,7 +68,7 @@ class SignatureVerifier:
         self._registries = registries
         self._clock = clock
         self._cosign = cosign or Cosign()
-        self._slots = asyncio.Semaphore(AT_ONCE)
+        self._slots = NamespaceSlots(AT_ONCE, "the verification of its signatures")
         self._verdicts: dict[_Question, tuple[float, SignatureVerdict]] = {}
         self._running: dict[_Question, asyncio.Task[None]] = {}
         self.problem = ""
@@ -100,11 +103,11 @@ class SignatureVerifier:
         if (verdict := self._at_hand(image, signers)) is not None:
             return verdict
         try:
-            async with self._slots, asyncio.timeout(VERIFY_MAX_S):
+            async with self._slots.taken(image.namespace_id, at_most_s=VERIFY_MAX_S):
                 if problem := await self.look_for_cosign():
                     return SignatureVerdict(None, f"{problem} on this node", is_final=False)
                 verdict = await self._ask_registry(image, signers)
-        except TimeoutError:
+        except (TimeoutError, DeadlineExceeded):
             return SignatureVerdict(None, f"its signatures were not verified within {VERIFY_MAX_S:.0f} s", is_final=False)
         except VeilError as error:
             return SignatureVerdict(None, error.message, is_final=False)

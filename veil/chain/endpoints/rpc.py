@@ -132,7 +132,7 @@ class Rpc:
         self.is_local = _is_loopback(parts.hostname or "")
         self._deadline_s = deadline_s
         self._busy_max_s = busy_max_s
-        self._session: aiohttp.ClientSession | None = None
+        self._session: aiohttp.ClientSession | None = None  # noqa: TID251 - VEIL_CHAIN_RPC
         self.log_blocks_granted = 0
         """How many blocks the endpoint has searched for logs at once, at most."""
         self.log_blocks_refused: int | None = None
@@ -268,7 +268,7 @@ class Rpc:
     async def _send(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
         if self._session is None:
             # Proxies of the environment, as every other program here uses them; never for this machine itself.
-            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)
+            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)  # noqa: TID251 - VEIL_CHAIN_RPC
         async with self._session.post(self.url, data=data, headers={"Content-Type": "application/json"}) as response:
             return response.status, response.headers, await response.read()
 

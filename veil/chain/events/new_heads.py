@@ -49,14 +49,14 @@ async def hear_new_heads(url: str, pace: PollPace) -> None:
     backoff = Backoff(AGAIN_FIRST_S, AGAIN_MAX_S)
     while True:
         try:
-            async with aiohttp.ClientSession() as session:
+            async with aiohttp.ClientSession() as session:  # noqa: TID251 - VEIL_CHAIN_RPC
                 await _listen(session, url, pace, backoff)
         except (OSError, TimeoutError, aiohttp.ClientError, TypeError, ValueError) as error:
             logger.debug("the endpoint announces no blocks, so it is polled: %s", type(error).__name__)
         await asyncio.sleep(backoff.failed())
 
 
-async def _listen(session: aiohttp.ClientSession, url: str, pace: PollPace, backoff: Backoff) -> None:
+async def _listen(session: aiohttp.ClientSession, url: str, pace: PollPace, backoff: Backoff) -> None:  # noqa: TID251 - VEIL_CHAIN_RPC
     """Raises TypeError when the connection ends, and ValueError for a refusal or a message of another form."""
     timeout = aiohttp.ClientWSTimeout(ws_close=CLOSE_S)
     async with session.ws_connect(url, timeout=timeout, max_msg_size=MESSAGE_MAX_BYTES) as socket:

@@ -54,7 +54,7 @@ class Repositories:
         self._owns = owns
         self._local = [path.resolve() for path in local]
         self._sessions: dict[Hosts, Requests] = {}
-        self._places = asyncio.Semaphore(AT_ONCE)
+        self._places = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - any source can fill it, and none waits beyond PATIENCE_S
 
     async def resolve(self, source: Obj) -> ResolvedRef:
         """Returns the commit that the source's ref names now: see :func:`veil.gitops.fetch.remote.resolve`."""
