@@ -14,15 +14,22 @@ Twist = Callable[[str, list[Any], Answer], Answer | Awaitable[Answer | None] | N
 """Method, parameters, the true answer; gives back the answer to pass on, now or later, or None to close the connection."""
 
 
+def batch_refusal(calls: list[dict[str, Any]], form: str) -> Answer | list[Answer]:
+    """Returns one ``object``, a list with an error for the ``first`` call as geth does, or with one for ``each``."""
+    errors = [{"jsonrpc": "2.0", "id": call["id"], "error": {"code": -32600, "message": "batch too large"}} for call in calls]
+    return errors[0] | {"id": None} if form == "object" else {"first": errors[:1], "each": errors}[form]
+
+
 @asynccontextmanager
 async def liar(
     upstream: str,
     twist: Twist,
     *,
     batch_max: int = 1000,
+    refusing: str = "object",
     whole: Callable[[list[dict[str, Any]]], web.Response | None] = lambda _calls: None,
 ) -> AsyncIterator[str]:
-    """The proxy's URL while the block runs. It refuses more than ``batch_max`` calls in one request.
+    """The proxy's URL while the block runs. It refuses more than ``batch_max`` calls in one request, in the form ``refusing``.
 
     ``whole`` may answer a request itself, with any status and text; nothing of it is passed on then.
     """
@@ -34,8 +41,7 @@ async def liar(
             if (response := whole(calls)) is not None:
                 return response
             if isinstance(body, list) and (len(body) > batch_max or batch_max == 1):
-                refusal = {"jsonrpc": "2.0", "id": None, "error": {"code": -32600, "message": "batch too large"}}
-                return web.json_response(refusal)
+                return web.json_response(batch_refusal(calls, refusing))
             async with session.post(upstream, json=calls) as answered:
                 answers = {answer["id"]: answer for answer in await answered.json()}
             told = []

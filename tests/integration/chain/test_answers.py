@@ -12,6 +12,7 @@ import pytest
 from aiohttp import web
 
 from tests.integration.chain.clients import PROFILES, Profile, answering
+from tests.integration.chain.liar import batch_refusal
 from veil.chain.endpoints import refusals
 from veil.chain.endpoints import rpc as module
 from veil.chain.endpoints.rpc import AskedTooOften, Rpc, RpcRefused
@@ -161,3 +162,37 @@ async def test_a_state_that_is_gone_is_told_from_a_refusal(profile: Profile) -> 
     assert not refusals.is_asked_too_often(profile.no_state.code, profile.no_state.message)
     assert not refusals.is_asked_too_often(profile.too_wide.code, profile.too_wide.message)
     assert refusals.is_asked_too_often(profile.throttled.refusal.code, profile.throttled.refusal.message)
+
+
+@pytest.mark.parametrize("most", [0, 3])
+@pytest.mark.parametrize("form", ["object", "first", "each", "cut off"])
+async def test_a_refused_batch_is_shortened_for_good_and_each_call_runs_once(form: str, most: int) -> None:
+    ran = []
+
+    def run(call: Any) -> Any:
+        ran.append(call["params"][0])
+        return {"id": call["id"], "result": ran[-1]}
+
+    def answer(asked: Any) -> Any:
+        if isinstance(asked, dict):
+            return run(asked)
+        return list(map(run, asked[:most])) if len(asked) <= most or form == "cut off" else batch_refusal(asked, form)
+
+    async with server(lambda asked: (200, json.dumps(answer(asked)), {})) as (url, requests):
+        rpc, calls = Rpc(url), [("echo", [number]) for number in range(7)]
+        assert [one.value(int) for one in await rpc.batch(calls)] == sorted(ran) == list(range(7))
+        requests.clear()
+        await rpc.batch(calls)
+        assert len(requests) == (3 if most else 7)
+        await rpc.close()
+
+
+@pytest.mark.parametrize("message", ["header not found", "execution reverted: empty batch"])
+async def test_calls_that_all_fail_for_themselves_shorten_no_batch(message: str) -> None:
+    text = json.dumps([{"id": number, "error": {"code": 3, "message": message}} for number in range(4)])
+    async with server(lambda _asked: (200, text, {})) as (url, requests):
+        rpc = Rpc(url)
+        with pytest.raises(RpcRefused, match=message):
+            (await rpc.batch([("eth_call", [])] * 4))[3].value(str)
+        assert len(requests) == 1
+        await rpc.close()

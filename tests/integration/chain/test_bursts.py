@@ -163,9 +163,11 @@ async def test_what_is_sent_at_once_leaves_together(clients: list[RegistryChain]
     assert requests.count("eth_estimateGas") == requests.count("eth_sendRawTransaction") == least
 
 
-@pytest.mark.parametrize("batch_max", [1, 3])
-async def test_an_endpoint_that_takes_few_calls_in_one_request(deployed: Any, batch_max: int) -> None:
-    async with liar(deployed.chain.rpc_url, lambda _method, _params, answer: answer, batch_max=batch_max) as url:
+@pytest.mark.parametrize(("batch_max", "refusing"), [(1, "object"), (3, "first"), (3, "each")])
+async def test_an_endpoint_that_takes_few_calls_in_one_request(deployed: Any, batch_max: int, refusing: str) -> None:
+    async with liar(
+        deployed.chain.rpc_url, lambda _method, _params, answer: answer, batch_max=batch_max, refusing=refusing
+    ) as url:
         client = await deployed.client(rpc_url=url)
         reading = Reading(client)
         await client.apply_object(1, SPACE, Generation(0), b"space")

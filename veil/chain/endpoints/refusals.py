@@ -1,5 +1,5 @@
-"""Recognises what endpoints mean when they refuse: asked too often, no state of that block, too many blocks, or no JSON-RPC at
-all.
+"""Recognises what endpoints mean when they refuse: asked too often, no state of that block, too many blocks or calls, or no
+JSON-RPC at all.
 
 Codes and words differ between clients and providers, and one code means different things: -32005 is "too many requests" here and
 "too many blocks" there. So words decide where a code does not.
@@ -40,6 +40,11 @@ WORDS_MAX = 120
 def is_asked_too_often(code: int, message: str) -> bool:
     """True if the same question is answered later: it is no judgement about the question."""
     return code in TOO_OFTEN_CODES or ("revert" not in message.lower() and _TOO_OFTEN.search(message) is not None)
+
+
+def is_about_the_batch(message: str) -> bool:
+    """True if a call was refused for the batch that it came in. A contract may have the word in its own refusal."""
+    return "batch" in message.lower() and "revert" not in message.lower()
 
 
 def is_behind(message: str) -> bool:

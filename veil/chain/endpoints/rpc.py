@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
+from itertools import takewhile
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
@@ -177,7 +178,7 @@ class Rpc:
                 if self._batch_max == 1:
                     answers += await asyncio.gather(*(self._answer(*call) for call in chunk))
                 else:
-                    answers += await self._together(chunk[: self._batch_max]) or []
+                    answers += await self._together(chunk[: self._batch_max])
             except AskedTooOften:
                 if len(chunk) == 1:
                     raise
@@ -186,19 +187,22 @@ class Rpc:
                 self._at_once = min(self._at_once + 1, BATCH_MAX)
         return answers
 
-    async def _together(self, calls: Sequence[Call]) -> list["RpcAnswer"] | None:
-        """Returns None when the endpoint refuses so many in one request; the next one has half as many."""
+    async def _together(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+        """Returns the answers to the first calls: to all, unless the endpoint refuses so many. The next batch is then halved.
+
+        Endpoints refuse with one error, with a list of one error (geth), with an error for each call, or by leaving answers out.
+        """
         found = await self._post(
             [{"jsonrpc": "2.0", "id": i, "method": method, "params": params} for i, (method, params) in enumerate(calls)]
         )
-        if isinstance(found, _Response):
-            self._batch_max = max(1, len(calls) // 2)
-            logger.info("%s refuses a batch of %d calls (%s)", self.name, len(calls), found.error and found.error.message)
-            return None
-        by_id = {str(response.id): response for response in found}
-        if missing := [method for index, (method, _) in enumerate(calls) if str(index) not in by_id]:
-            raise ChainUnavailable(f"{self.name}: a batch without the answer to {missing[0]}", hint=NO_ENDPOINT_HINT)
-        return [RpcAnswer(self.name, by_id[str(index)], method) for index, (method, _) in enumerate(calls)]
+        by_id = {str(response.id): response for response in found} if isinstance(found, list) else {}
+        responses = [by_id.get(str(index), _Response()) for index in range(len(calls))]
+        said = [one.error.message for one in (found if isinstance(found, list) else [found]) if one.error]
+        if not all(one.is_answer for one in responses) or any(map(refusals.is_about_the_batch, said)):
+            self._batch_max = max(1, min(self._batch_max, len(calls) // 2))
+            logger.info("%s refuses a batch of %d calls (%s)", self.name, len(calls), said[0] if said else "answers are missing")
+            responses = list(takewhile(lambda one: one.is_answer and one.error is None, responses))
+        return [RpcAnswer(self.name, response, method) for response, (method, _) in zip(responses, calls, strict=False)]
 
     async def _post(self, body: Any) -> list[_Response] | _Response:
         await self._rest()
