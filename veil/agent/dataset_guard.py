@@ -20,7 +20,7 @@ from veil.agent.volumes.dataset_mounts import mount_dataset
 from veil.datasets.admission import DatasetAdmission
 from veil.datasets.approvals import command_words, other_changes_words
 from veil.datasets.judging import IMAGE_REFUSED, OWNER_REFUSED, DatasetTerms
-from veil.datasets.programs import DatasetProgram
+from veil.datasets.programs import DatasetProgram, at_site
 from veil.datasets.record import RecordEntry, RecordEvent
 from veil.datasets.rules import PERMISSION_WORDS, Dataset, Permission
 from veil.errors import Forbidden, NotFound
@@ -95,7 +95,7 @@ class DatasetGuard:
         if not container.manifest:
             raise _refusal(asked.terms[0], "the node cannot tell which image the container was made from")
         signers = await self._judge(asked, planned, container.manifest)
-        program = _program(planned, container.manifest)
+        program = _program(asked, planned, container.manifest)
         entry = structs.replace(
             self._entry(key, RecordEvent.STARTED, command_words(program.changes)),
             container=planned.name,
@@ -122,7 +122,7 @@ class DatasetGuard:
         if taken := use.granted - _granted(asked):
             return f"the site has withdrawn its permission for {', '.join(sorted(taken))}"
         for planned in [planned for planned in plan.everything if planned.spec.id in running]:
-            program, signers = _program(planned, running[planned.spec.id].manifest), use.runs[planned.spec.id].signers
+            program, signers = _program(asked, planned, running[planned.spec.id].manifest), use.runs[planned.spec.id].signers
             for terms in asked.terms:
                 signed = signers.get(terms.dataset.name) in {signer.words for signer in terms.dataset.signers}
                 if terms.objection(program, signed=signed):
@@ -181,7 +181,7 @@ class DatasetGuard:
 
     async def _judge(self, asked: _Asked, planned: Planned, manifest: str) -> dict[str, str]:
         """Returns the signers that admit the container, by dataset, where it needs one. Raises Forbidden."""
-        program, signers = _program(planned, manifest), {}
+        program, signers = _program(asked, planned, manifest), {}
         reference = parse_reference(planned.spec.image)
         login = asked.plan.logins.find(reference.registry, reference.repository)
         for terms in asked.terms:
@@ -213,9 +213,10 @@ def _pinned(planned: Planned) -> str:
     return parse_reference(planned.spec.image).digest
 
 
-def _program(planned: Planned, manifest: str) -> DatasetProgram:
+def _program(asked: _Asked, planned: Planned, manifest: str) -> DatasetProgram:
     digests = tuple(dict.fromkeys(filter(None, (_pinned(planned), manifest))))
-    return DatasetProgram(image=planned.spec.image, digests=digests, changes=dict(planned.changes))
+    changes = at_site(dict(planned.changes), [terms.dataset for terms in asked.terms])
+    return DatasetProgram(image=planned.spec.image, digests=digests, changes=changes)
 
 
 def _granted(asked: _Asked) -> frozenset[str]:

@@ -17,6 +17,7 @@ def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str)
     return {
         "name": dataset.name,
         "path": str(dataset.path),
+        "mountPath": str(dataset.mount_path),
         "problem": problem,
         "contact": dataset.contact,
         "owners": sorted(dataset.owners),
@@ -50,6 +51,7 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
     rules = {
         "NOT AVAILABLE": shown["problem"],
         "Folder": shown["path"],
+        "Mounted at": shown["mountPath"],
         "Contact": shown["contact"],
         "Owners": ", ".join(shown["owners"]) or "none",
         "Images": ", ".join(shown["images"]),

@@ -15,12 +15,14 @@ import msgspec
 from veil.datasets.rules import Dataset, Permission
 
 MOUNT_ROOTS = (PurePosixPath("/data"), PurePosixPath("/tmp"))  # noqa: S108 - inside of a container
-"""A volume at or below these is taken to hide none of the image's code or settings."""
+"""A volume at or below these, other than a dataset, is taken to hide none of the image's code or settings."""
 
 PROBES = ("startupProbe", "readinessProbe", "livenessProbe", "lifecycle")
 _USER = ("runAsUser", "runAsGroup")
 _GROUPS = ("fsGroup", "supplementalGroups")
 """A container gets its template's, whatever it says itself (:mod:`veil.agent.plan.security`)."""
+_DATASET = "dataset "
+"""The kind of a dataset's mount is this and its name."""
 _FILES = ("config", "secret")
 _OWN_VOLUMES = ("name", "dataset", "emptyDir", *_FILES)
 
@@ -49,7 +51,7 @@ class DatasetProgram(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], command: Sequence[str], args: Sequence[str]) -> Changes:
-    """Returns how ``template`` changes the image of ``container``.
+    """Returns how ``template`` changes the image of ``container``. Each mount of a dataset counts: see :func:`at_site`.
 
     ``command`` and ``args`` have their variables replaced: a variable that is free must not change an approved command.
     """
@@ -63,7 +65,7 @@ def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], comman
         Permission.ENV: [[str(entry["name"]), str(entry.get("value", ""))] for entry in container.get("env") or ()],
         Permission.PROBES: _set({name: container.get(name) for name in PROBES}),
         Permission.FILES: [_with_contents(mount, volume) for mount, volume in mounts if _brings_files(volume)],
-        Permission.MOUNTS: [_place(mount, volume) for mount, volume in mounts if not _is_plain(mount, volume, mounts)],
+        Permission.MOUNTS: [_place(mount, volume) for mount, volume in mounts if not _is_plain(mount, mounts)],
         Permission.VOLUMES: [_with_contents(mount, volume) for mount, volume in mounts if volume.keys() - {*_OWN_VOLUMES}],
         Permission.USER: {name: security[name] for name in (*_USER, *_GROUPS) if name in security},
         Permission.DNS: _set({name: template.get(name) for name in ("hostAliases", "dnsConfig")}),
@@ -72,11 +74,30 @@ def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], comman
     return plain
 
 
+def at_site(changes: Changes, datasets: Iterable[Dataset]) -> Changes:
+    """Returns ``changes`` without the mounts that the rules name: a whole dataset, once, at its place and outside of all others.
+
+    An approval that names no mount of a dataset therefore holds for that place alone.
+    """
+    places = {_DATASET + one.name: one.mount_path for one in datasets}
+    mounts = changes.get(Permission.MOUNTS, ())
+
+    def is_named(mount: Mapping[str, Any]) -> bool:
+        path = PurePosixPath(mount["at"])
+        if places.get(mount.get("kind", "")) != path or "subPath" in mount:
+            return False
+        others = [one for one in mounts if one is not mount and one.get("kind", "").startswith(_DATASET)]
+        return not any(one["kind"] == mount["kind"] or path.is_relative_to(one["at"]) for one in others)
+
+    return _set({**changes, Permission.MOUNTS.value: [mount for mount in mounts if not is_named(mount)]})
+
+
 def closed_changes(changes: Changes, dataset: Dataset) -> Changes:
     """Returns the changes that the rules of ``dataset`` do not allow by name.
 
     No variable is free where a closed one names a free one: its value would change what the operator has approved.
     """
+    changes = at_site(changes, [dataset])  # the rules may have named a place since a program was approved or refused
     variables = [entry for entry in changes.get(Permission.ENV, ()) if entry[0] not in dataset.variables]
     if any(f"$({name})" in value for _, value in variables for name in dataset.variables):
         variables = changes[Permission.ENV]
@@ -106,16 +127,15 @@ def _brings_files(volume: Mapping[str, Any]) -> bool:
     return bool(volume.keys() & {*_FILES}) or any(what.get("files") or what.get("binary") for what in sources)
 
 
-def _is_plain(mount: Mapping[str, Any], volume: Mapping[str, Any], mounts: Iterable[tuple[Mapping[str, Any], Any]]) -> bool:
-    """True if the mount hides nothing of the image, and selects no rows: two results for a part and the whole give rows away."""
+def _is_plain(mount: Mapping[str, Any], mounts: Iterable[tuple[Mapping[str, Any], Any]]) -> bool:
+    """True if the mount is no dataset, and hides neither the image nor rows: results for a part and the whole give rows away."""
     path = PurePosixPath(mount["mountPath"])
-    datasets = [other["mountPath"] for other, of in mounts if other is not mount and "dataset" in of]
-    selects = any(map(path.is_relative_to, datasets)) or ("dataset" in volume and bool(mount.get("subPath")))
-    return any(map(path.is_relative_to, MOUNT_ROOTS)) and not selects
+    datasets = [other["mountPath"] for other, of in mounts if "dataset" in of]
+    return any(map(path.is_relative_to, MOUNT_ROOTS)) and not any(map(path.is_relative_to, datasets))
 
 
 def _place(mount: Mapping[str, Any], volume: Mapping[str, Any]) -> dict[str, Any]:
-    kind = f"dataset {volume['dataset']['name']}" if "dataset" in volume else " ".join(sorted(volume.keys() - {"name"}))
+    kind = f"{_DATASET}{volume['dataset']['name']}" if "dataset" in volume else " ".join(sorted(volume.keys() - {"name"}))
     return _set({"at": mount["mountPath"], "subPath": mount.get("subPath"), "kind": kind})
 
 

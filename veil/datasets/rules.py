@@ -2,9 +2,11 @@
 
 from dataclasses import dataclass
 from enum import StrEnum
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from veil.signatures.signers import ImageSigner
+
+MOUNT_PATH_DEFAULT = PurePosixPath("/data")
 
 
 class Permission(StrEnum):
@@ -31,7 +33,7 @@ PERMISSION_WORDS = {
     Permission.ENV: "set environment variables",
     Permission.PROBES: "add probes and hooks",
     Permission.FILES: "bring files",
-    Permission.MOUNTS: "mount volumes anywhere",
+    Permission.MOUNTS: "mount the dataset and other volumes anywhere",
     Permission.VOLUMES: "mount volumes that outlive the program",
     Permission.USER: "choose the user",
     Permission.DNS: "change how names are resolved",
@@ -49,6 +51,8 @@ class Dataset:
 
     name: str
     path: Path
+    mount_path: PurePosixPath = MOUNT_PATH_DEFAULT
+    """Where programs get the dataset. At another place an approved program may take the rows for files that it gives away."""
     nfs: bool = False
     """True if ``path`` has to be on a mounted NFS export whose server answers."""
     contact: str = ""
@@ -73,7 +77,7 @@ class Dataset:
         signed = [f"any image signed by {signer.words}" for signer in self.signers]
         allowed = [PERMISSION_WORDS[one] for one in sorted(self.allow)] + [f"set {name}" for name in sorted(self.variables)]
         return (
-            f"Folder: {self.path}. Owners: {', '.join(sorted(self.owners)) or 'none'}. "
+            f"Folder: {self.path}. Programs get it at: {self.mount_path}. Owners: {', '.join(sorted(self.owners)) or 'none'}. "
             f"Images: {', '.join([*sorted(self.images), *signed]) or 'only those approved one by one'}. "
             f"Programs may connect to: {', '.join(sorted(self.connect_to)) or 'nothing'}. "
             f"Owners may also: {'; '.join(allowed) or 'nothing'}. Contact: {self.contact}."

@@ -2,10 +2,10 @@
 
 import stat
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from veil.datasets.rules import Dataset, Permission
+from veil.datasets.rules import MOUNT_PATH_DEFAULT, Dataset, Permission
 from veil.errors import ConfigInvalid, FieldError, ManifestInvalid
 from veil.manifest.parse import MANIFEST_MAX_BYTES, Located, documents
 from veil.signatures.signers import ImageSigner, read_signer
@@ -32,8 +32,10 @@ def _list(item: dict[str, Any]) -> dict[str, Any]:
     return {"type": "array", "items": item, "maxItems": LISTED_MAX, "description": f"a list of at most {LISTED_MAX} entries"}
 
 
+_FOLDER = _text(r"(/(?!\.\.(/|\Z))[^/\x00-\x1f]+)+/?", "an absolute path of a folder, without ..")
 _FIELDS = {
-    "path": _text(r"(/(?!\.\.(/|\Z))[^/\x00-\x1f]+)+/?", "an absolute path of a folder, without .."),
+    "path": _FOLDER,
+    "mountPath": _FOLDER,
     "nfs": {"type": "boolean", "description": "true or false"},
     "contact": _text(r"[^\x00-\x1f]+", "one line that says whom to ask"),
     "owners": _list(_text("0x[0-9a-fA-F]{40}", "an account: 0x and 40 hexadecimal digits")),
@@ -140,6 +142,7 @@ def _dataset(name: str, said: dict[str, Any], located: Located, errors: list[Fie
     return Dataset(
         name=name,
         path=Path(said["path"]),
+        mount_path=PurePosixPath(said.get("mountPath", MOUNT_PATH_DEFAULT)),
         nfs=said.get("nfs", False),
         contact=str(said["contact"]),
         owners=frozenset(owner.lower() for owner in said["owners"]),

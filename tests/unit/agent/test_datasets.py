@@ -136,6 +136,10 @@ async def test_an_approved_image_runs_read_only_without_a_way_out_and_on_record(
     assert [one.run for one in hospital.events("end")] == [start.run]
 
 
+def rows_at(*places: str) -> dict[str, Any]:
+    return {"volumeMounts": [DATA | {"mountPath": place} for place in places]}
+
+
 def mounted(name: str, path: str, **more: str) -> dict[str, Any]:
     return {"volumeMounts": [DATA, {"name": name, "mountPath": path, **more}]}
 
@@ -155,6 +159,9 @@ def mounted(name: str, path: str, **more: str) -> dict[str, Any]:
         ("mounts", mounted("scratch", "/etc/limits"), {}),
         ("mounts", mounted("scratch", "/data/women"), {}),
         ("mounts", mounted("data", "/tmp/one", subPath="patient-7"), {}),
+        ("mounts", mounted("data", "/tmp/results"), {}),
+        ("mounts", rows_at("/data/results"), {}),
+        ("mounts", {"volumeMounts": [DATA | {"subPath": "patient-7"}]}, {}),
         ("volumes", mounted("kept", "/tmp/out"), {}),
         ("user", {}, {"securityContext": {"runAsUser": 0}}),
         ("dns", {}, {"hostAliases": [{"ip": "192.0.2.1", "hostnames": ["collector"]}]}),
@@ -204,6 +211,47 @@ async def test_an_approved_request_holds_for_exactly_that_program(hospital: Hosp
 
     host.want(hospital.study(counting("2026; cat /data/rows")))
     assert "the template's command" in await hospital.refusal()
+
+
+@pytest.mark.parametrize(("place", "other"), [("/data", "/tmp/results"), ("/data/patients", "/data")])
+async def test_a_stored_approval_without_a_place_holds_at_that_of_the_rules_alone(
+    hospital: Hospital, host: Any, place: str, other: str
+) -> None:
+    program = {"image": "app:1", "digests": [GOOD], "changes": {"args": ["count"]}}
+    stored = [{"dataset": "heart", "program": program, "owner": "", "by": "ada", "at_s": 1.0}]
+    (hospital.files.folder / "approvals.json").write_text(json.dumps(stored))
+    await hospital.rules(images=[], **({} if place == "/data" else {"mountPath": place}))
+    await hospital.run({"args": ["count"]} | rows_at(place))
+    assert f"Programs get it at: {place}." in hospital.events("set-rules")[-1].detail
+    host.want(hospital.study({"args": ["count"]} | rows_at(other)))
+    assert "mounts" in await hospital.refusal()
+
+
+async def test_an_approved_place_is_on_record_and_opens_no_second_one(hospital: Hospital, host: Any) -> None:
+    await hospital.approve(rows_at("/tmp/input"))
+    assert ['"at": "/tmp/input"' in hospital.events(event)[0].detail for event in ("approve", "start")] == [True, True]
+    host.want(hospital.study(rows_at("/tmp/input", "/data")))
+    assert "the template's mounts" in await hospital.refusal()
+
+
+async def test_an_approval_outlasts_that_the_rules_name_its_place(hospital: Hospital, host: Any) -> None:
+    await hospital.approve(rows_at("/input"))
+    await hospital.rules(images=[], mountPath="/input")
+    host.machine.finish(host.id(), 1)
+    await host.until(lambda: len(hospital.events("start")) == 2, 60)
+    assert "mounts" not in hospital.events("start")[1].detail
+
+
+@pytest.mark.parametrize(("place", "runs"), [("/lungs", True), ("/data/lungs", False)])
+async def test_two_datasets_need_no_approval_at_their_places_unless_one_hides_rows(
+    hospital: Hospital, host: Any, place: str, runs: bool
+) -> None:
+    heart = json.loads(hospital.files.rules.read_text())["datasets"]["heart"]
+    hospital.files.rules.write_text(json.dumps({"datasets": {"heart": heart, "lungs": heart | {"mountPath": place}}}))
+    await hospital.sync()
+    host.want(hospital.study(mounted("lungs", place), volumes=[*VOLUMES, {"name": "lungs", "dataset": {"name": "lungs"}}]))
+    await host.until(lambda: host.running() or host.status().reason == "DatasetRefused", 60)
+    assert bool(host.running()) == runs
 
 
 async def test_a_free_variable_changes_no_approved_variable(hospital: Hospital, host: Any) -> None:

@@ -36,6 +36,7 @@ def test_an_account_needs_no_quotes_and_all_is_closed_by_default() -> None:
     ("text", "line", "words"),
     [
         (RULES + "    connectto: []\n", 6, "unknown field"),
+        (RULES + "    mountPath: data\n", 6, "an absolute path"),
         (RULES + "    connectTo: [collector]\n", 6, "NAMESPACE/NAME"),
         (RULES + "    images:\n      - app:1\n", 7, "a digest"),
         (RULES + "    allow: [everything]\n", 6, "one of command"),
