@@ -12,7 +12,6 @@ import click
 
 from veil.errors import ManifestInvalid, VeilError
 from veil.printable import indented, printable, printable_json
-from veil.screen import unguarded
 
 _GOOD = {"True", "true", "Running", "Succeeded", "Active", "AllPlaced", "Available"}
 _BAD = {"False", "Failed", "Gone", "NoNodeFits", "Error", "FheUnavailable", "QuorumMissing", "DemandNotInEpoch"}
@@ -97,7 +96,7 @@ def progress(text: str) -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty():
         yield lambda text: None
         return
-    from rich.console import Console
+    from veil.terminal import TerminalWriter
 
-    with Console(file=unguarded(sys.stderr)).status(text) as status:
-        yield status.update
+    with TerminalWriter(sys.stderr).spinner(text) as show:
+        yield show

@@ -29,12 +29,12 @@ def give_access(layout: Layout, node: Path, steps: Steps) -> None:
         new = default.with_name(f"{default.name}.{os.getpid()}")
         new.symlink_to(layout.kubeconfig)
         new.replace(default)  # at once: another cluster may begin or end in this moment
-        steps.note(f"{DEFAULT} now points to this cluster, so `veil` uses it in every terminal", soft_wrap=True)
+        steps.note(f"{DEFAULT} now points to this cluster, so `veil` uses it in every terminal")
         if other:
             back = f"veil dev stop --dir {layout.root} && veil dev start --dir {other.root}"
-            steps.note(f"to go back to the stopped cluster in {other.root}: {back}", soft_wrap=True)
+            steps.note(f"to go back to the stopped cluster in {other.root}: {back}")
         else:
-            steps.note(f"`veil dev down --dir {layout.root}` removes that link with the cluster", soft_wrap=True)
+            steps.note(f"`veil dev down --dir {layout.root}` removes that link with the cluster")
 
 
 def _cluster_of(default: Path) -> Layout | None:
@@ -64,6 +64,6 @@ def say_how_to_go_on(layout: Layout, steps: Steps) -> None:
     default = DEFAULT.expanduser()
     if not default.exists() or default.resolve() != layout.kubeconfig.resolve():
         if other := _cluster_of(default):
-            steps.note(f"without a kubeconfig `veil` asks the cluster in {other.root}; for this one:", soft_wrap=True)
-        steps.note(f"export VEIL_KUBECONFIG={layout.kubeconfig}", soft_wrap=True)
-    steps.note(f"try `veil get nodes`, or kubectl --kubeconfig {layout.kubeconfig} get nodes", soft_wrap=True)
+            steps.note(f"without a kubeconfig `veil` asks the cluster in {other.root}; for this one:")
+        steps.note(f"export VEIL_KUBECONFIG={layout.kubeconfig}")
+    steps.note(f"try `veil get nodes`, or kubectl --kubeconfig {layout.kubeconfig} get nodes")

@@ -8,9 +8,6 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from rich.console import Console
-from rich.table import Table
-
 from veil.chain.endpoints.rpc import LogEntry, Rpc
 from veil.chain.events.logs import decode as decode_log
 from veil.chain.events.logs import in_chain, parse
@@ -23,7 +20,7 @@ from veil.errors import NotFound
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads.difference import DIFFERENCE_BYTES
 from veil.mesh.blobs import BlobStore
-from veil.screen import unguarded
+from veil.terminal import BoxedTable, StyledText, TerminalWriter
 from veil.types import Digest, Figures
 from veil.wire.codec import decode
 from veil.wire.dealers import decode_epoch
@@ -47,11 +44,11 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     envelope, demand = _anchored(namespace, name, events, epoch)
     winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
     public = bool(decode(envelope, Envelope).body)
-    console = Console(file=unguarded(sys.stdout), highlight=False)
-    console.print(_leaves(instances, events))
-    console.print(_parts(envelope, demand, epoch, blobs))
+    terminal = TerminalWriter(sys.stdout)
+    terminal.table(_leaves(instances, events))
+    terminal.table(_parts(envelope, demand, epoch, blobs))
     threshold, committee = epoch.threshold, len(epoch.committee)
-    console.print(
+    terminal.table(
         parties(public_template=public, winners=winners, threshold=threshold, committee=committee, sealed=epoch.seals_marks)
     )
 
@@ -67,10 +64,12 @@ async def _events(record: ClusterRecord) -> list[tuple[int, ChainEvent]]:
     return [(log.block, decode_log(log)) for log in logs if in_chain(log)]
 
 
-def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]]) -> Table:
+def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]]) -> BoxedTable:
     """Each instance's leaf beside the append that the chain has at its place."""
     appends = {(event.shard, event.sequence): (block, event) for block, event in events if isinstance(event, PlacementsAppended)}
-    table = _table("The placement log, read from the chain", "INSTANCE", "SHARD", "SEQ", "BLOCK", "LEAF", "ROOT", "ON CHAIN")
+    table = BoxedTable(
+        "The placement log, read from the chain", ("INSTANCE", "SHARD", "SEQ", "BLOCK", "LEAF", "ROOT", "ON CHAIN")
+    )
     for instance in instances:
         placed = instance.get("status", {}).get("placement")
         if not placed or "sequence" not in placed:
@@ -78,7 +77,7 @@ def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]
             continue
         block, event = appends.get((placed["shard"], placed["sequence"]), (0, None))
         root = event.root.hex() if event else "none"
-        matches = "[green]yes[/green]" if root == placed["root"] else "[red]NO[/red]"
+        matches = StyledText("yes", "green") if root == placed["root"] else StyledText("NO", "red")
         row = (str(placed["shard"]), str(placed["sequence"]), str(block), _short(placed["leaf"]), _short(placed["root"]))
         table.add_row(instance["metadata"]["name"], *row, matches)
     return table
@@ -97,10 +96,10 @@ def _anchored(namespace: str, name: str, events: list[tuple[int, ChainEvent]], e
     return envelopes[-1].envelope, demands[-1].envelope
 
 
-def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) -> Table:
+def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) -> BoxedTable:
     """Lists the form and the size in which each part travelled."""
     workload = decode(envelope, Envelope)
-    table = _table("What was sent", "PART", "FORM", "SIZE", "SHA-256")
+    table = BoxedTable("What was sent", ("PART", "FORM", "SIZE", "SHA-256"))
     table.add_row("name, labels, replicas", "in clear", f"{len(envelope):,} B", "")
     for what, form, digest in (
         ("image and command", "in clear", workload.body),
@@ -117,7 +116,7 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     return table
 
 
-def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool) -> Table:
+def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool) -> BoxedTable:
     """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members.
 
     ``sealed`` is true in a key epoch that seals its marks.
@@ -126,7 +125,7 @@ def parties(*, public_template: bool, winners: Iterable[str], threshold: int, co
     whole = "the decision: which nodes are best or, for several replicas, the order of all that have room"
     of_committee = "which nodes got an offer" if sealed else whole
     of_coordinator = "whether any node fits; all marked nodes (the best, in no order)" if sealed else "the decision"
-    table = _table("What each party saw", "PARTY", "IN CLEAR", "ENCRYPTED OR HASHED", lines=True)
+    table = BoxedTable("What each party saw", ("PARTY", "IN CLEAR", "ENCRYPTED OR HASHED"), lines=True)
     table.add_row("readers of the chain", "name, labels, selectors, policy, number of replicas", "hashes of the rest")
     table.add_row(
         "all members",
@@ -145,10 +144,6 @@ def parties(*, public_template: bool, winners: Iterable[str], threshold: int, co
         f"is in the committee, and {threshold} of them together could decrypt every figure."
     )
     return table
-
-
-def _table(title: str, *columns: str, lines: bool = False) -> Table:
-    return Table(*columns, title=title, title_style="bold", title_justify="left", caption_justify="left", show_lines=lines)
 
 
 def _short(digest: str) -> str:

@@ -5,12 +5,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from rich.console import Console
-from rich.table import Table
-
 from veil.dev.layout import Layout, NodeRecord
 from veil.dev.processes import is_alive
-from veil.screen import unguarded
+from veil.terminal import BoxedTable, StyledText, TerminalWriter
 
 
 def status_of(layout: Layout) -> dict[str, Any]:
@@ -48,18 +45,15 @@ def _node(layout: Layout, node: NodeRecord, runtime: str, pids: dict[str, int]) 
 
 def show(state: dict[str, Any]) -> None:
     """The same as a table."""
-    console = Console(file=unguarded(sys.stdout))
-    table = Table(title=f"cluster in {state['directory']} ({state['runtime']})", title_justify="left")
-    for column in ("NODE", "PEER", "API"):
-        table.add_column(column, no_wrap=True)
-    table.add_column("RUNNING")
+    terminal = TerminalWriter(sys.stdout)
+    table = BoxedTable(f"cluster in {state['directory']} ({state['runtime']})", ("NODE", "PEER", "API", "RUNNING"), unwrapped=3)
     for node in state["nodes"]:
-        running = ", ".join(sorted(node["pids"])) or "[red]nothing[/red]"
+        running = ", ".join(sorted(node["pids"])) or StyledText("nothing", "red")
         table.add_row(node["name"], "…" + node["peerID"][-8:], node["api"], running)
-    console.print(table)
-    chain = "" if state["chain"]["pid"] else "  [red]not running[/red]"
-    console.print(f"chain {state['chain']['rpc']}  registry {state['chain']['contract']}{chain}")
-    if chain or not all("node" in node["pids"] for node in state["nodes"]):
-        console.print("`veil dev start` brings back what does not run")
+    terminal.table(table)
+    stopped = [] if state["chain"]["pid"] else [StyledText(" not running", "red")]
+    terminal.line(f"chain {state['chain']['rpc']}  registry {state['chain']['contract']}", *stopped)
+    if stopped or not all("node" in node["pids"] for node in state["nodes"]):
+        terminal.line("`veil dev start` brings back what does not run")
     else:
-        console.print(f"kubectl --kubeconfig {state['kubeconfig']} get workloads")
+        terminal.line(f"kubectl --kubeconfig {state['kubeconfig']} get workloads")

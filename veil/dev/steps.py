@@ -5,16 +5,14 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from rich.console import Console
-
-from veil.screen import unguarded
+from veil.terminal import StyledText, TerminalWriter
 
 
 class Steps:
     """Prints each step when it is done; on a terminal also while it runs."""
 
-    def __init__(self, console: Console | None = None) -> None:
-        self._console = console or Console(file=unguarded(sys.stderr), highlight=False)
+    def __init__(self) -> None:
+        self._terminal = TerminalWriter(sys.stderr)
         self._began_s = time.monotonic()
 
     @contextmanager
@@ -22,16 +20,16 @@ class Steps:
         """One step. A failure is marked and goes on up."""
         began_s = time.monotonic()
         try:
-            with self._console.status(text):
+            with self._terminal.spinner(text):
                 yield
         except BaseException:
-            self._console.print(f"[red]✗[/red] {text}")
+            self._terminal.line(StyledText("✗", "red"), text)
             raise
-        self._console.print(f"[green]✓[/green] {text} [dim]{time.monotonic() - began_s:.1f} s[/dim]")
+        self._terminal.line(StyledText("✓", "green"), text, StyledText(f"{time.monotonic() - began_s:.1f} s", "dim"))
 
-    def note(self, text: str, *, style: str = "", soft_wrap: bool = False) -> None:
-        """A line that is no step. ``soft_wrap`` leaves breaking it to the terminal, so that it can be copied whole."""
-        self._console.print(text, style=style, soft_wrap=soft_wrap)
+    def note(self, text: str, *, style: str = "") -> None:
+        """Prints a line that is no step. The terminal breaks it, so that it can be copied whole."""
+        self._terminal.line(StyledText(text, style), soft_wrap=True)
 
     @property
     def elapsed_s(self) -> float:

@@ -93,7 +93,7 @@ async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
                 _start_node(layout, record, plan, member)
         with steps.step("key ceremony: keys made, shares sealed to the nodes, secret destroyed, epoch published"):
             await publish_epoch(await ceremony, admin, blobs=members[0].directory / "blobs")
-        steps.note(f"the keys have one dealer: {ONE_DEALER}", soft_wrap=True)
+        steps.note(f"the keys have one dealer: {ONE_DEALER}")
         await admin.close()
     except BaseException:
         ceremony.cancel()

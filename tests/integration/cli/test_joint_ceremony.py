@@ -113,9 +113,3 @@ async def test_giving_up_nothing_says_so(place: Place) -> None:
     code, out, _ = await place.veil("key", "ceremony", "--give-up", "--dir", str(place.home))
     assert (code, out) == (0, "this node has no unfinished ceremony\n")
     assert json.dumps(await place.node("key", "ceremony", "--give-up")) == '{"givenUp": null}'
-
-
-def test_what_another_dealer_says_is_no_markup(capsys: pytest.CaptureFixture[str]) -> None:
-    joint_ceremony.PlainSteps().note("[/bold] \x1b[2J")
-    shown = capsys.readouterr().err
-    assert ("[/bold]" in shown, "\x1b[2J" in shown) == (True, False)

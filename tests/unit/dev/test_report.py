@@ -10,7 +10,7 @@ pytestmark = pytest.mark.unit
 def in_clear(*, public_template: bool = True, sealed: bool = True) -> dict[str, str]:
     winners = ["node-2", "node-1", "node-2"]
     table = parties(public_template=public_template, winners=winners, threshold=2, committee=3, sealed=sealed)
-    return {str(party): str(saw) for party, saw in zip(table.columns[0].cells, table.columns[1].cells, strict=True)}
+    return {str(party): str(saw) for party, saw, _ in table.rows}
 
 
 def test_the_committee_sees_the_offers_and_the_coordinator_all_marked_nodes() -> None:

@@ -50,7 +50,7 @@ def steps() -> Iterator[Callable[[str], None]]:
         nonlocal last
         if step and step != last:
             last = step
-            show(printable(step).replace("[", r"\["))
+            show(step)
             if not sys.stderr.isatty():
                 click.echo(printable(step), err=True)
 

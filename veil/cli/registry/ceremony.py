@@ -205,7 +205,7 @@ async def _ceremony(
         plan = plan.for_committee(len(committee.peers))
         where = out or Path.cwd() / f"epoch-{epoch}"
         check_empty(where)
-        steps.note(f"note: {ONE_DEALER}", soft_wrap=True)
+        steps.note(f"note: {ONE_DEALER}")
         with steps.step("determinism class of this machine"):
             dealer = await reachable_classes(plan.parameters)
         dealt = await hold(plan, committee, epoch, dealer=dealer, directory=where, progress=steps)

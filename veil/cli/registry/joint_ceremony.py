@@ -3,13 +3,11 @@
 The command imports this module only for a joint ceremony.
 """
 
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-
-from rich.markup import escape
 
 from veil import child
 from veil.ceremony.committee import read_committee
@@ -32,7 +30,6 @@ from veil.config import load_settings
 from veil.dev.steps import Steps
 from veil.fhe.evaluation.probe import reachable_classes
 from veil.identity import Identity, peer_id_text
-from veil.printable import printable
 from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Epoch, PeerId
@@ -49,21 +46,6 @@ class JointOptions:
     patience_s: float
     epoch: int | None
     out: Path | None
-
-
-class PlainSteps:
-    """Shows the protocol's progress. Its texts may quote other dealers, so nothing in them is markup."""
-
-    def __init__(self) -> None:
-        self._steps = Steps()
-
-    @contextmanager
-    def step(self, text: str) -> Iterator[None]:
-        with self._steps.step(escape(printable(text))):
-            yield
-
-    def note(self, text: str) -> None:
-        self._steps.note(escape(printable(text)), soft_wrap=True)
 
 
 async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) -> tuple[Dealt, Path]:
@@ -103,7 +85,7 @@ async def give_up_unfinished(directory: Path) -> Epoch | None:
 @asynccontextmanager
 async def _site(directory: Path, patience_s: float) -> AsyncIterator[tuple[DealerSite, Projection, NodePost, LaterBlocks]]:
     child.harden()  # before any seed is read
-    progress = PlainSteps()
+    progress = Steps()
     post = NodePost(directory, progress.note)
     async with registry_read(directory, None) as (chain, projection):
         blocks = _blocks(chain, _level(projection, directory), progress)
@@ -127,7 +109,7 @@ def _level(projection: Projection, directory: Path) -> Finality:
     return Finality(read_policy(projection.policy()).finality or load_settings(directory).finality)
 
 
-def _blocks(chain: RegistryChain, level: Finality, progress: PlainSteps) -> LaterBlocks:
+def _blocks(chain: RegistryChain, level: Finality, progress: Steps) -> LaterBlocks:
     account = sender_of(chain)
     send_empty = None if account is None else partial(chain.sender.send, account, b"")
     return LaterBlocks(chain.endpoints, level, send_empty=send_empty, note=progress.note)
