@@ -105,6 +105,12 @@ class KubernetesSettings:
     image_pull_secrets: tuple[str, ...] = _setting(
         "VEIL_KUBERNETES_IMAGE_PULL_SECRETS", "the Secrets with logins for that image, comma separated", value.texts, ()
     )
+    gate_image: str = _setting(
+        "VEIL_KUBERNETES_GATE_IMAGE",
+        "an image with python3 (3.11 or later) that needs no login, for the gate of other operators' pods; empty for Veil's own",
+        str,
+        "",
+    )
     instance_priority: str = _setting(
         "VEIL_KUBERNETES_INSTANCE_PRIORITY", "the PriorityClass of Instances' pods", str, "veil-instance"
     )

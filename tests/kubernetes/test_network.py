@@ -23,6 +23,7 @@ from veil.pods.marks import PodRole
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.network import networks, trial
 from veil.pods.network.routing import NO_PORTS
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.services.meeting import make_token
 from veil.services.state import Meeting, ServedInstance, ServiceAddress
 from veil.setting_values import Destination
@@ -73,10 +74,11 @@ async def member(image: str, given: GivenNamespace, namespace: KubernetesNamespa
         yield made
 
 
-async def tried(given: GivenNamespace, namespace: KubernetesNamespace, image: str) -> trial.TrialVerdict:
+async def tried(given: GivenNamespace, namespace: KubernetesNamespace, image: str, gate_image: str = "") -> trial.TrialVerdict:
     networked.apply_the_charts_policies(given)
     given.kubectl("label", "--overwrite", "namespace", namespace.name, "pod-security.kubernetes.io/enforce=restricted")
-    found = await trial.PolicyTrial(namespace, SystemRandom(), settings=KubernetesSettings(image=image)).try_once()
+    settings = KubernetesSettings(image=image, gate_image=gate_image)
+    found = await trial.PolicyTrial(namespace, SystemRandom(), settings=settings).try_once()
     for resource in (PODS, NETWORK_POLICIES):
         left = (await namespace.list(resource, labels=PodRole.TRIAL.selector))["items"]
         assert [one for one in left if "deletionTimestamp" not in one["metadata"]] == []
@@ -106,6 +108,12 @@ async def test_without_an_enforcer_own_pods_have_names_and_a_strangers_stays_at_
 @pytest.mark.usefixtures("enforced")
 async def test_the_trial_passes_with_an_enforcer(image: str, given: GivenNamespace, namespace: KubernetesNamespace) -> None:
     assert await tried(given, namespace, image) == trial.ENFORCED
+
+
+@pytest.mark.usefixtures("enforced")
+async def test_the_trial_runs_the_gates_image(image: str, given: GivenNamespace, namespace: KubernetesNamespace) -> None:
+    assert await tried(given, namespace, image, gate_image=image) == trial.ENFORCED
+    assert await tried(given, namespace, image, gate_image=BUSYBOX_IMAGE) == trial.NO_GATE
 
 
 @pytest.mark.usefixtures("enforced")

@@ -23,3 +23,6 @@ ACCESS_REVIEWS = replace(RULES_REVIEWS, kind="SelfSubjectAccessReview", plural="
 
 CONTROLLERS = {resource.kind: resource for resource in (JOBS, DEPLOYMENTS, STATEFULSETS)}
 """An Instance is one object of these kinds."""
+
+NO_IMAGE = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError"})
+"""A pod's container waits with one of these reasons while its kubelet cannot get the image."""

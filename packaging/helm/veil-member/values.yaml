@@ -5,6 +5,9 @@ name: ""
 image: ""
 # Secrets of this namespace with logins for that registry.
 imagePullSecrets: []
+# Other operators' pods get none of these logins. If `image` needs one, name an image with python3 (3.11 or later) that needs
+# none, such as docker.io/library/python:3.13-alpine. It runs the gate that starts before their containers.
+gateImage: ""
 
 # The file node.env from the registry's administrator: --set-file registry=node.env
 registry: ""
@@ -17,7 +20,8 @@ operator:
   # Without it the node makes an account at its first start.
   secret: ""
 
-# The most that Instances get together. The node offers as much of it as its placeholders hold.
+# The most that Instances reserve together. The node offers as much of it as its placeholders hold.
+# A container without figures can use more, unless a LimitRange gives it a default limit (docs/reference/pods.md).
 quota:
   cpu: 4
   memory: 8Gi

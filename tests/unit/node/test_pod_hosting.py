@@ -54,6 +54,7 @@ def hosting(tmp_path: Path, namespace: AsyncMock, state: Mock) -> PodHosting:
         (trial.ENFORCED, True, True),
         (trial.UNTRIED, False, True),
         (trial.NOT_FINISHED, False, True),
+        (trial.NO_GATE, False, True),
         (trial.NOT_ENFORCED, False, False),
         (trial.PUBLIC_ADDRESSES, False, False),
     ],

@@ -59,7 +59,8 @@ class Reviewing(StoredNamespace):
         if resource == ACCESS_REVIEWS:
             return {"status": {"allowed": self.unlisted_are_allowed}}
         assert dry_run
-        name = obj["spec"]["priorityClassName"]
+        if not (name := obj["spec"].get("priorityClassName")):
+            return obj
         answer = self.classes.get(name, f"no PriorityClass with name {name} was found")
         if isinstance(answer, str):
             raise Forbidden(answer)

@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 from veil.agent.machine.promises import NOTHING
+from veil.agent.plan.addresses import LOOPBACK
 from veil.cli.diagnosis.node_checks import ADVICE, CheckResult, Level
 from veil.client.kubeconfig import KubeConfig
 from veil.config import KubernetesSettings
@@ -15,11 +16,16 @@ from veil.pods.installation import guard_problem
 from veil.pods.kinds import CONFIG_MAPS, PODS, QUOTAS
 from veil.pods.marks import OWNER_NAME
 from veil.pods.namespace import KubernetesNamespace, NamespaceObjects, account_config
+from veil.pods.network.pod_network import pod_network
+from veil.pods.network.trial import trial_pod
+from veil.pods.objects.figures import resources_of
 from veil.pods.rights import missing_rights
 from veil.pods.room.keeper import NO_QUOTA
 from veil.pods.room.placeholder import placeholder_pod
-from veil.pods.room.quotas import given_quota
-from veil.types import Obj
+from veil.pods.room.plan import size_of
+from veil.pods.room.quotas import GivenQuota, given_quota
+from veil.types import Figures, Obj
+from veil.wire.needs import ContainerResources
 
 ANSWER_S = 30.0
 """For all questions together."""
@@ -27,9 +33,17 @@ ANSWER_S = 30.0
 AUTOSCALER_CUTOFF = -10
 """Cluster Autoscaler adds machines for waiting pods from this priority on (its --expendable-pods-priority-cutoff)."""
 
+NAME = "veil-doctor"
+SMALL = Figures(cpu_milli=250, memory_bytes=256 << 20, disk_bytes=0, gpu_count=0)
+"""These figures stand for those of an ordinary container."""
+
+QUOTA_FULL = "exceeded quota"
+"""Placeholders fill the quota. The API server checks that last, so a pod that it refuses with these words has passed all else."""
+
 PLACEHOLDER_OPTIONS = "--value=-1000000 --preemption-policy=Never"
 INSTANCE_OPTIONS = "--value=0"
 API_SERVER_AWAY = "ask the cluster's administrators whether its API server runs, accepts this pod's account, and may be reached"
+SHOW = "show this to the cluster's administrators"
 RESTORE = "run `helm upgrade` with the chart of this version"
 
 
@@ -54,7 +68,7 @@ async def findings(settings: KubernetesSettings, account: Callable[[], KubeConfi
 
 
 async def of_namespace(namespace: NamespaceObjects, name: str, settings: KubernetesSettings) -> AsyncIterator[CheckResult]:
-    """Yields the checks of rights, PriorityClasses, quota, owner and guard. One that lacks its own right is left out."""
+    """Yields the checks of rights, PriorityClasses, pods, quota, owner and guard. One that lacks its own right is left out."""
     missing = await missing_rights(namespace, name)
     for right in missing:
         level, said = Level.WARN if right.optional else Level.FAIL, f"the node needs to {right.text}, to {right.purpose}"
@@ -62,16 +76,55 @@ async def of_namespace(namespace: NamespaceObjects, name: str, settings: Kuberne
     if not missing:
         yield CheckResult("rights", Level.OK, "the node has all that it needs")
     lacking = {(right.resource, verb) for right in missing if not right.subresource for verb in right.verbs}
+    quota = given_quota(() if (QUOTAS, "list") in lacking else (await namespace.list(QUOTAS))["items"], (), settings)
     if (PODS, "create") not in lacking:
-        yield await _priority(namespace, settings, settings.instance_priority, INSTANCE_OPTIONS, _of_instances)
-        yield await _priority(namespace, settings, settings.placeholder_priority, PLACEHOLDER_OPTIONS, _of_placeholders)
+        classes = [
+            await _priority(namespace, settings, settings.instance_priority, INSTANCE_OPTIONS, _of_instances),
+            await _priority(namespace, settings, settings.placeholder_priority, PLACEHOLDER_OPTIONS, _of_placeholders),
+        ]
+        are_usable = quota.is_given and all(one.level is not Level.FAIL for one in classes)
+        for result in classes + (await _admissions(namespace, settings, quota) if are_usable else []):
+            yield result
     if (QUOTAS, "list") not in lacking:
-        is_given = given_quota((await namespace.list(QUOTAS))["items"], (), settings).is_given
-        yield CheckResult("quota", Level.OK, "given") if is_given else CheckResult("quota", Level.FAIL, NO_QUOTA, RESTORE)
+        yield CheckResult("quota", Level.OK, "given") if quota.is_given else CheckResult("quota", Level.FAIL, NO_QUOTA, RESTORE)
     if (CONFIG_MAPS, "get") not in lacking and await namespace.find(CONFIG_MAPS, OWNER_NAME) is None:
         yield CheckResult("owner", Level.FAIL, f"the ConfigMap {OWNER_NAME} is missing, so the node makes no pod", RESTORE)
     problem = await guard_problem(namespace)
     yield CheckResult("guard", Level.FAIL, problem, ADVICE["Guarded"]) if problem else CheckResult("guard", Level.OK, "runs")
+
+
+async def _admissions(namespace: NamespaceObjects, settings: KubernetesSettings, quota: GivenQuota) -> list[CheckResult]:
+    """Tries each kind of pod by a dry run, against the namespace's LimitRanges, quotas and webhooks."""
+
+    async def tried(check: str, pod: Obj, level: Level = Level.FAIL) -> CheckResult:
+        try:
+            await namespace.create(PODS, pod, dry_run=True)
+        except (Forbidden, InvalidInput) as error:
+            if QUOTA_FULL not in error.message:
+                return CheckResult(check, level, f"the cluster refuses them: {error.message}", f"{SHOW} (docs/reference/pods.md)")
+        return CheckResult(check, Level.OK, "the cluster admits them")
+
+    whole, _ = size_of(quota.rest(NOTHING))
+    small = ContainerResources(cpu_milli=SMALL.cpu_milli, memory_bytes=SMALL.memory_bytes)
+    return [
+        await tried("placeholders", placeholder_pod(NAME, whole, settings)),
+        await tried("pods of the trial", trial_pod(NAME, (), settings)),
+        await tried("pods with figures", _gated(small, settings)),
+        await tried("pods without figures", _gated(ContainerResources(), settings), Level.WARN),
+    ]
+
+
+def _of_class(name: str, figures: Figures, settings: KubernetesSettings) -> Obj:
+    pod = placeholder_pod(NAME, figures, settings)
+    pod["spec"]["priorityClassName"] = name
+    return pod
+
+
+def _gated(asked: ContainerResources, settings: KubernetesSettings) -> Obj:
+    """Returns a pod with the class, the resources and the gate of a stranger's Instance."""
+    pod = _of_class(settings.instance_priority, NOTHING, settings)
+    pod["spec"]["containers"][0]["resources"] = resources_of([asked])
+    return pod | {"spec": pod_network(None, settings, own=False, gateway=LOOPBACK.node).applied(pod["spec"])}
 
 
 async def _priority(
@@ -79,17 +132,18 @@ async def _priority(
 ) -> CheckResult:
     """Checks a PriorityClass by a dry run of a pod, since a Role cannot allow reading the class itself."""
     check, make = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
-    pod = placeholder_pod("veil-doctor", NOTHING, settings)
-    pod["spec"]["priorityClassName"] = name
     try:
-        admitted = await namespace.create(PODS, pod, dry_run=True)
+        try:
+            admitted = await namespace.create(PODS, _of_class(name, NOTHING, settings), dry_run=True)  # a full quota admits it
+        except (Forbidden, InvalidInput):  # a LimitRange may have a minimum
+            admitted = await namespace.create(PODS, _of_class(name, SMALL, settings), dry_run=True)
     except (Forbidden, InvalidInput) as error:
         if "no PriorityClass with name" in error.message:
             return CheckResult(check, Level.FAIL, "the cluster does not have it", f"have an administrator run: {make}")
-        if "exceeded quota" in error.message:  # the quota is asked last, so the class is there
+        if QUOTA_FULL in error.message:
             return CheckResult(check, Level.OK, "it is there")
         said = f"the cluster refuses pods of this class: {error.message}"
-        return CheckResult(check, Level.FAIL, said, "show this to the cluster's administrators")
+        return CheckResult(check, Level.FAIL, said, SHOW)
     level, said = judge(admitted["spec"])
     return CheckResult(check, level, said, "" if level is Level.OK else f"have an administrator delete it, and run: {make}")
 

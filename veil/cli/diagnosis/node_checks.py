@@ -102,6 +102,7 @@ ADVICE_BY_REASON = {
     "Trying": "wait: the trial takes some seconds",
     "NotEnforced": "nothing, if this node is for your own work alone; else ask the cluster's administrators for such a plugin",
     "ClusterReachable": "add these networks to the chart's value network.closed, and run `helm upgrade`",
+    "GateImageUnusable": "name a public image with Python in the chart's value gateImage, and run `helm upgrade`",
     "TrialNotFinished": "see the node's log, and `kubectl get events`; the node tries again",
     "JournalLost": "rotate the keys: a key share works only with the journal that accepted it",
     "SealingKeyMissing": "put the file that `veil key classes` made into sealing-keys/ of this node's directory and restart the "

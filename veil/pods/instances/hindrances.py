@@ -47,7 +47,7 @@ class Obstacle(StrEnum):
     NO_POD = "Kubernetes makes no pod for it: look for events about the quota or admission"
     EVICTED = "a kubelet evicted or refused its pod"
     DEAD_MACHINE = "the machine of its pod does not answer"
-    GATE = f"its pod does not pass the container {GATE}: can machines fetch Veil's image, and do policies hold?"
+    GATE = f"its pod does not pass the container {GATE}: can machines fetch its image, and do policies hold?"
     REFUSED = "the cluster refuses it"
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from veil.pods.kinds import JOBS
+from veil.pods.kinds import JOBS, NO_IMAGE
 from veil.types import Obj
 
 TEMPLATE = "veil.dev/template"
@@ -17,7 +17,6 @@ TEMPLATE = "veil.dev/template"
 OVERDUE_S = 30.0
 """How long after its grace period a deleted pod is still waited for. A kubelet confirms within seconds; a dead one never does."""
 
-_NO_IMAGE = {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError"}
 _OVER_ITS_LIMIT = ("exceeds the total limit", "exceeds the limit", "exceeded its local ephemeral storage limit")
 """The kubelet's messages for a pod that used more of the disk than it may (pkg/kubelet/eviction/helpers.go)."""
 
@@ -45,7 +44,7 @@ class ContainerView:
 
     @property
     def lacks_image(self) -> bool:
-        return self.reason in _NO_IMAGE
+        return self.reason in NO_IMAGE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,7 +2,8 @@
 
 ``listen PORT...`` accepts connections. ``expect SECONDS open=HOST:PORT closed=HOST:PORT...`` ends with 0 once each place is as
 it says, and with 1 after SECONDS (0 waits without end). It then names the places that are otherwise in the pod's termination
-message. ``await`` does the same, but always ends with 0. It starts before each Instance, so it imports only the standard library.
+message. ``await`` does the same, but always ends with 0. It also runs in images without Veil, so it imports only the standard
+library.
 """
 
 import contextlib

@@ -1,5 +1,6 @@
 """Works out what an Instance's pod needs for its network: whom it asks for names, and what it waits for. Pure."""
 
+import inspect
 from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address
@@ -10,6 +11,8 @@ from veil.agent.plan.network_spec import Network, network_of
 from veil.agent.plan.resolvers import names_conf
 from veil.config import KubernetesSettings
 from veil.errors import InvalidInput
+from veil.manifest.values.quantity import parse_cpu
+from veil.pods.limits import with_limits
 from veil.pods.network import knock
 from veil.rollout.names import instance_name
 from veil.services.routes import CLOSED_PORT, OPEN_PORT
@@ -23,11 +26,8 @@ OWN_GATE_S = 10
 """How long a pod of the operator's own waits for the gateway. It may need no name at all."""
 
 NOBODY = 65534
-KNOCK_MEMORY = "128Mi"
-"""Python needs some 10 MiB; the rest is for the files that it maps."""
-
-_NOTHING = dict.fromkeys(("cpu", "memory", "ephemeral-storage"), "0")
-"""The gate runs in the room of the Instance's own containers."""
+KNOCK_LIMITS_LEAST = {"cpu": "250m", "memory": "128Mi"}
+"""Python needs some 10 MiB; the rest is for the files that it maps. Less CPU would delay each start."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,7 +43,8 @@ class PodNetwork:
 
     def applied(self, spec: Obj) -> Obj:
         """Returns a pod's ``spec`` with these fields."""
-        first = {"initContainers": [self.gate, *spec.get("initContainers", ())]} if self.gate else {}
+        gate = self.gate and self.gate | {"resources": _gate_resources(spec["containers"])}
+        first = {"initContainers": [gate, *spec.get("initContainers", ())]} if gate else {}
         logins = [*spec.get("imagePullSecrets", ()), *({"name": one} for one in self.pull_secrets)]
         return (
             spec | {"dnsPolicy": "None", "dnsConfig": self.dns_config} | first | ({"imagePullSecrets": logins} if logins else {})
@@ -70,19 +71,24 @@ def pod_network(network: Network | None, settings: KubernetesSettings, *, own: b
     return PodNetwork(
         address=gateway,
         dns_config=_dns_config(text),
-        gate=knocking(GATE, settings.image, arguments, requests=_NOTHING),
+        gate=knocking(GATE, arguments, settings, own=own),
         pull_secrets=settings.image_pull_secrets if own else (),
     )
 
 
-def knocking(name: str, image: str, arguments: Sequence[str], *, requests: Obj) -> Obj:
-    """Returns a container that runs :mod:`veil.pods.network.knock`, within PodSecurity ``restricted``."""
+def knocking(name: str, arguments: Sequence[str], settings: KubernetesSettings, *, own: bool) -> Obj:
+    """Returns a container that runs :mod:`veil.pods.network.knock`, within PodSecurity ``restricted``. It lacks its resources.
+
+    A pod that is not the operator's ``own`` has no pull secrets, and uses the gate's image if there is one. That has only Python.
+    """
+    image, program = settings.image, ["python", "-m", knock.__name__]
+    if settings.gate_image and not own:
+        image, program = settings.gate_image, ["python3", "-c", inspect.getsource(knock)]
     return {
         "name": name,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "command": ["python", "-m", knock.__name__, *arguments],
-        "resources": {"requests": requests, "limits": {"memory": KNOCK_MEMORY}},
+        "command": [*program, *arguments],
         "securityContext": {
             "runAsUser": NOBODY,
             "runAsGroup": NOBODY,
@@ -93,6 +99,13 @@ def knocking(name: str, image: str, arguments: Sequence[str], *, requests: Obj) 
             "seccompProfile": {"type": "RuntimeDefault"},
         },
     }
+
+
+def _gate_resources(containers: Sequence[Obj]) -> Obj:
+    """The gate requests what the largest container does. That adds nothing to the pod's sum, and is within a LimitRange."""
+    asked = [one.get("resources", {}).get("requests", {}) for one in containers]
+    most = {name: max((one.get(name, "0") for one in asked), key=parse_cpu) for name in ("cpu", "memory", "ephemeral-storage")}
+    return with_limits(most, least=KNOCK_LIMITS_LEAST)
 
 
 def _dns_config(resolv_conf: str) -> Obj:

@@ -2,7 +2,8 @@
 
 One pod listens at three ports. A second one may connect to all, and has to succeed. A third has the rules of a stranger's
 Instance, and one port each that both ends allow, that its own policy forbids, and that the listener's forbids. It has to get
-through to the first alone, and neither to the API server nor to its own machine.
+through to the first alone, and neither to the API server nor to its own machine. Where the gate's image is not simply
+that of these pods, a fourth one has to start with it, without pull secrets.
 """
 
 import asyncio
@@ -14,11 +15,12 @@ from typing import NamedTuple, TypeVar
 from veil.config import KubernetesSettings
 from veil.errors import VeilError
 from veil.loops import Backoff
-from veil.pods.kinds import NETWORK_POLICIES, PODS
+from veil.pods.kinds import NETWORK_POLICIES, NO_IMAGE, PODS
+from veil.pods.limits import with_limits
 from veil.pods.marks import ROLE, PodRole
 from veil.pods.namespace import NamespaceObjects
 from veil.pods.network import knock
-from veil.pods.network.pod_network import knocking
+from veil.pods.network.pod_network import KNOCK_LIMITS_LEAST, knocking
 from veil.pods.network.policies import OutsideRules, PortSpan, network_policy, outward, ports_of
 from veil.types import Obj, Random
 
@@ -37,6 +39,9 @@ SETTLE_S = 20
 
 DEADLINE_S = 180
 """How long a whole trial may take, with the download of Veil's image to a machine that lacks it."""
+
+REQUESTS = {"cpu": "100m", "memory": "128Mi"}
+"""A pod of the trial needs less, but a LimitRange may have a minimum."""
 
 LOOK_S = 0.3
 PART = "veil.dev/trial"
@@ -72,6 +77,12 @@ PUBLIC_ADDRESSES = TrialVerdict(
     "ClusterReachable",
     f"instances would reach the cluster's pods, machines or API server, so {_OWN_ALONE}: name their networks in "
     "VEIL_KUBERNETES_CLOSED",
+)
+NO_GATE = TrialVerdict(
+    False,
+    "GateImageUnusable",
+    f"a pod without pull secrets cannot run the gate's image, so {_OWN_ALONE}: name a public image with Python in "
+    "VEIL_KUBERNETES_GATE_IMAGE",
 )
 NOT_FINISHED = TrialVerdict(
     False, "TrialNotFinished", f"the trial of NetworkPolicies did not finish, so {_OWN_ALONE}: the node's log says why"
@@ -144,20 +155,21 @@ class PolicyTrial:
         found = judge(*ends, addresses=[one for of in places for one in of if one], outside=self._outside)
         if not found.well:
             log.info("the trial's pods ended with %s", [(end["exitCode"], end.get("message", "")) for end in ends])
+        elif self._settings.image_pull_secrets or self._settings.gate_image:
+            return await self._try_gate(f"{trial}-gate")
         return found
 
     async def _start(self, name: str, arguments: Sequence[str]) -> None:
-        container = knocking("knock", self._settings.image, arguments, requests={"cpu": "10m", "memory": "32Mi"})
-        spec = {
-            "containers": [container | {"env": [{"name": "MACHINE", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]}],
-            "imagePullSecrets": [{"name": one} for one in self._settings.image_pull_secrets],
-            "restartPolicy": "Never",
-            "activeDeadlineSeconds": DEADLINE_S,
-            "terminationGracePeriodSeconds": 0,
-            "automountServiceAccountToken": False,
-            "enableServiceLinks": False,
-        }
-        await self._namespace.create(PODS, {"metadata": _metadata(name), "spec": spec})
+        await self._namespace.create(PODS, trial_pod(name, arguments, self._settings))
+
+    async def _try_gate(self, name: str) -> TrialVerdict:
+        """Starts a pod as a stranger's gate starts. Its machine has pulled Veil's image, as one with a placeholder has."""
+        pod = trial_pod(name, ["expect", "0"], self._settings, own=False)
+        beside = {"labelSelector": {"matchLabels": {ROLE: PodRole.TRIAL.value}}, "topologyKey": "kubernetes.io/hostname"}
+        pod["spec"]["affinity"] = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [beside]}}
+        await self._namespace.create(PODS, pod)
+        (found,) = await self._until([name], _gate_verdict)
+        return found
 
     async def _until(self, names: Sequence[str], look: Callable[[Obj], T | None]) -> list[T]:
         """Returns what ``look`` finds in each of these pods, once it finds something in all."""
@@ -182,6 +194,24 @@ class PolicyTrial:
         for resource in (PODS, NETWORK_POLICIES):
             for obj in (await self._namespace.list(resource, labels=PodRole.TRIAL.selector))["items"]:
                 await self._namespace.delete(resource, obj["metadata"]["name"])
+
+
+def trial_pod(name: str, arguments: Sequence[str], settings: KubernetesSettings, *, own: bool = True) -> Obj:
+    """Returns a pod that runs :mod:`veil.pods.network.knock`; unless ``own``, without pull secrets. Pure."""
+    container = knocking("knock", arguments, settings, own=own) | {
+        "resources": with_limits(REQUESTS, least=KNOCK_LIMITS_LEAST),
+        "env": [{"name": "MACHINE", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}],
+    }
+    spec = {
+        "containers": [container],
+        "imagePullSecrets": [{"name": one} for one in settings.image_pull_secrets if own],
+        "restartPolicy": "Never",
+        "activeDeadlineSeconds": DEADLINE_S,
+        "terminationGracePeriodSeconds": 0,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+    }
+    return {"metadata": _metadata(name), "spec": spec}
 
 
 def trial_policies(listener: str, free: str, confined: str, outside: OutsideRules) -> list[Obj]:
@@ -218,3 +248,10 @@ def _metadata(name: str) -> Obj:
 
 def _ending(pod: Obj) -> Obj | None:
     return next((one["state"].get("terminated") for one in pod["status"].get("containerStatuses", ())), None)
+
+
+def _gate_verdict(pod: Obj) -> TrialVerdict | None:
+    if ending := _ending(pod):
+        return NO_GATE if ending["exitCode"] else ENFORCED
+    reasons = {one["state"].get("waiting", {}).get("reason") for one in pod["status"].get("containerStatuses", ())}
+    return NO_GATE if reasons & NO_IMAGE else None

@@ -12,14 +12,14 @@ def resources_of(together: Sequence[ContainerResources], *, gpu_resource: str = 
     """Returns the ``resources`` of a container that has what those ``together`` ask for. Without a resource it has no GPU.
 
     Each request is named, also where it is 0: a quota refuses a pod that leaves one out. A limit is the same figure, and is
-    absent where one of them asks for none.
+    absent where one of them asks for none. The request is then that one's: a LimitRange's default limit has to cover it.
     """
     cpu, disk = [one.cpu_milli for one in together], [one.disk_bytes for one in together]
     memory = [one.memory_bytes for one in together]
     requests = {
-        "cpu": format_cpu(sum(cpu)),
-        "memory": format_bytes(sum(figure or MEMORY_DEFAULT_BYTES for figure in memory)),
-        "ephemeral-storage": format_bytes(sum(disk)),
+        "cpu": format_cpu(sum(cpu) if all(cpu) else 0),
+        "memory": format_bytes(sum(memory) if all(memory) else MEMORY_DEFAULT_BYTES),
+        "ephemeral-storage": format_bytes(sum(disk) if all(disk) else 0),
     }
     limits = {name: requests[name] for name, asked in zip(requests, (cpu, memory, disk), strict=True) if all(asked)}
     count = sum(one.gpu_count for one in together)

@@ -53,13 +53,21 @@ def requests_of(spec: Obj, gpu_resource: str) -> Figures:
     That is its containers with the sidecars, or an init container with the sidecars before it if that is more, and the overhead
     of its runtime class. Source: `PodRequests` in k8s.io/component-helpers/resource.
     """
+    return _of_pod(spec, gpu_resource, "requests")
 
+
+def limits_of(spec: Obj, gpu_resource: str) -> Figures:
+    """Returns what a quota on limits counts for a pod, summed as in :func:`requests_of`."""
+    return _of_pod(spec, gpu_resource, "limits")
+
+
+def _of_pod(spec: Obj, gpu_resource: str, side: str) -> Figures:
     def read(quantities: Mapping[str, str] | None) -> Figures:
         names = resource_names(gpu_resource).items()
         return Figures(**{field: amount(field, (quantities or {}).get(name, "0")) for field, name in names})
 
     def asked(container: Obj) -> Figures:
-        return read((container.get("resources") or {}).get("requests"))
+        return read((container.get("resources") or {}).get(side))
 
     sidecars = starting = NOTHING
     for container in spec.get("initContainers") or ():

@@ -1,6 +1,7 @@
 """Describes a placeholder as a pod."""
 
 from veil.config import KubernetesSettings
+from veil.pods.limits import with_limits
 from veil.pods.marks import ROLE, PodRole
 from veil.pods.room.amounts import resource_names
 from veil.types import Figures, Obj
@@ -10,13 +11,18 @@ NOBODY = 65534
 DEAD_MACHINE_S = 5
 """How long a placeholder stays on a machine that Kubernetes has given up. Its default is five minutes."""
 
+LIMITS_LEAST = {"cpu": "100m", "memory": "32Mi"}
+DISK_LIMIT_LEAST = "16Mi"
+"""The last placeholder holds what is left over, which may be too little to start a container."""
+
 
 def placeholder_pod(name: str, figures: Figures, settings: KubernetesSettings) -> Obj:
     """Returns a pod that asks for ``figures``, does nothing, and gives way at once. PodSecurity `restricted` admits it."""
     names = resource_names(settings.gpu_resource)
     asked = {name: str(getattr(figures, field)) for field, name in names.items()} | {"cpu": f"{figures.cpu_milli}m"}
+    least = LIMITS_LEAST | ({"ephemeral-storage": DISK_LIMIT_LEAST} if figures.disk_bytes else {})
     gpus = asked.pop(settings.gpu_resource)
-    limits = {settings.gpu_resource: gpus} if figures.gpu_count else {}
+    asked |= {settings.gpu_resource: gpus} if figures.gpu_count else {}
     labels = {ROLE: PodRole.PLACEHOLDER.value}
     # An Instance needs its room on one machine, and the scheduler would spread the placeholders.
     together = {"labelSelector": {"matchLabels": labels}, "topologyKey": "kubernetes.io/hostname"}
@@ -25,7 +31,7 @@ def placeholder_pod(name: str, figures: Figures, settings: KubernetesSettings) -
         "image": settings.image,
         "imagePullPolicy": "IfNotPresent",
         "command": list(SLEEP),
-        "resources": {"requests": asked | limits, "limits": limits},
+        "resources": with_limits(asked, least=least),
         "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},
     }
     return {

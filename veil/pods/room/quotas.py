@@ -66,22 +66,29 @@ class GivenQuota:
         return min([most, *(line.rest(instances) for line in lines)])
 
 
-def given_quota(quotas: Iterable[Obj], others: Sequence[tuple[str, Figures]], settings: KubernetesSettings) -> GivenQuota:
+def given_quota(
+    quotas: Iterable[Obj],
+    others: Sequence[tuple[str, Figures]],
+    settings: KubernetesSettings,
+    *,
+    limits: Sequence[tuple[str, Figures]] = (),
+) -> GivenQuota:
     """Reads the quotas. ``others``: the PriorityClass and the requests of each further pod in the namespace.
 
-    Their ``status.used`` is left aside, because it follows a deletion only after a while.
+    A quota on limits counts ``limits`` instead: those of the further pods, and what Instances' limits exceed their requests by.
+    The quotas' ``status.used`` is left aside, because it follows a deletion only after a while.
     """
     fields = {"pods": PODS_FIELD, "count/pods": PODS_FIELD}
     for field, name in resource_names(settings.gpu_resource).items():
-        fields |= {name: field, f"requests.{name}": field}
+        fields |= {name: field, f"requests.{name}": field, f"limits.{name}": field}
     lines = []
     for quota in quotas:
         spec = quota.get("spec") or {}
         instances, placeholders = _counts(spec, settings.instance_priority), _counts(spec, settings.placeholder_priority)
-        counted = [figures for priority, figures in others if _counts(spec, priority)]
         for name, quantity in _hard(quota).items():
             if name in fields and (instances or placeholders):
-                field = fields[name]
+                field, pods = fields[name], limits if name.startswith("limits.") else others
+                counted = [figures for priority, figures in pods if _counts(spec, priority)]
                 taken = len(counted) if field == PODS_FIELD else sum(getattr(figures, field) for figures in counted)
                 room = max(0, amount(field, quantity) - taken)
                 lines.append(QuotaLine(field=field, room=room, counts_instances=instances, counts_placeholders=placeholders))

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from veil.agent.machine.promises import NOTHING
 from veil.config import KubernetesSettings
 from veil.pods.marks import ROLE, PodRole, instance_of
-from veil.pods.room.amounts import each, less, requests_of, together
+from veil.pods.room.amounts import each, less, limits_of, requests_of, together
 from veil.pods.room.quotas import GivenQuota, given_quota
 from veil.types import Figures, Obj
 
@@ -116,7 +116,7 @@ class RoomSurvey:
 
 def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSettings) -> RoomSurvey:
     """Reads all pods and all quotas of the namespace."""
-    placeholders, instances, others = [], [], []
+    placeholders, instances, others, limits = [], [], [], []
     for pod in pods:
         figures, priority = requests_of(pod["spec"], settings.gpu_resource), pod["spec"].get("priorityClassName", "")
         role = (pod["metadata"].get("labels") or {}).get(ROLE)
@@ -126,9 +126,12 @@ def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSetti
             continue
         elif role == PodRole.INSTANCE or priority == settings.instance_priority:
             instances.append(_instance(pod, figures))
+            limits.append((priority, less(limits_of(pod["spec"], settings.gpu_resource), figures)))
         else:
             others.append((priority, figures))
-    return RoomSurvey(quota=given_quota(quotas, others, settings), placeholders=tuple(placeholders), instances=tuple(instances))
+            limits.append((priority, limits_of(pod["spec"], settings.gpu_resource)))
+    quota = given_quota(quotas, others, settings, limits=limits)
+    return RoomSurvey(quota=quota, placeholders=tuple(placeholders), instances=tuple(instances))
 
 
 def _placeholder(pod: Obj, figures: Figures) -> PlaceholderPod:

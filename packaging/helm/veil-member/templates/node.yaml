@@ -56,6 +56,7 @@ spec:
             {{- end }}
             - { name: VEIL_KUBERNETES_IMAGE, value: {{ .Values.image | quote }} }
             - { name: VEIL_KUBERNETES_IMAGE_PULL_SECRETS, value: {{ join "," .Values.imagePullSecrets | quote }} }
+            - { name: VEIL_KUBERNETES_GATE_IMAGE, value: {{ default "" .Values.gateImage | quote }} }
             - { name: VEIL_KUBERNETES_INSTANCE_PRIORITY, value: {{ .Values.priorityClasses.instance | quote }} }
             - { name: VEIL_KUBERNETES_PLACEHOLDER_PRIORITY, value: {{ .Values.priorityClasses.placeholder | quote }} }
             - { name: VEIL_KUBERNETES_STORAGE_CLASSES, value: {{ join "," .Values.storageClasses | quote }} }

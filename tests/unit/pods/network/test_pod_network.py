@@ -1,6 +1,9 @@
 """The fields that a pod gets for its network, and the gate's judgement."""
 
+import subprocess
+import sys
 from collections.abc import Callable
+from dataclasses import replace
 
 import pytest
 
@@ -19,7 +22,7 @@ SETTINGS = KubernetesSettings(image="veil", image_pull_secrets=("the-operators",
 
 def spec_of(desired: DesiredInstance) -> Obj:
     network = pod_network(asked_network(desired), SETTINGS, own=desired.own, gateway=GATEWAY)
-    return network.applied({"initContainers": [{"name": "theirs"}]})
+    return network.applied({"containers": [{"name": "main"}], "initContainers": [{"name": "theirs"}]})
 
 
 def test_a_pod_asks_the_gateway_and_what_its_template_adds() -> None:
@@ -55,6 +58,33 @@ def test_the_operators_own_wait_a_while_for_the_gateway_and_only_if_they_have_a_
     assert spec["initContainers"][0]["command"][3:] == ["await", "10", f"open={GATEWAY}:10240"]
     assert spec["imagePullSecrets"] == [{"name": "the-operators"}]
     assert spec_of(instance("ours", own=True, network="none"))["initContainers"] == [{"name": "theirs"}]
+
+
+@pytest.mark.parametrize(
+    ("asked", "requests", "limits"),
+    [
+        ([("2", "900Mi", "0"), ("300m", "256Gi", "512Gi")], ["2", "256Gi", "512Gi"], ["2", "256Gi", "512Gi"]),
+        ([("0", "32Mi", "0")], ["0", "32Mi", "0"], ["250m", "128Mi"]),
+    ],
+)
+def test_the_gate_has_the_largest_figures_and_enough_to_start(
+    asked: list[tuple[str, ...]], requests: list[str], limits: list[str]
+) -> None:
+    containers = [
+        {"resources": {"requests": dict(zip(("cpu", "memory", "ephemeral-storage"), one, strict=True))}} for one in asked
+    ]
+    (gate,) = pod_network(None, SETTINGS, own=False, gateway=GATEWAY).applied({"containers": containers})["initContainers"]
+    assert [list(gate["resources"][side].values()) for side in ("requests", "limits")] == [requests, limits]
+
+
+def test_a_strangers_gate_needs_only_python_of_its_own_image() -> None:
+    settings, network = replace(SETTINGS, gate_image="python"), asked_network(instance("team-a"))
+    ours, theirs = (pod_network(network, settings, own=own, gateway=GATEWAY).gate or {} for own in (True, False))
+    assert (ours["image"], theirs["image"]) == ("veil", "python")
+    _, option, source, *_ = theirs["command"]
+    assert "$" not in source, "a kubelet would replace it"
+    bare = [sys.executable, "-I", "-S", option, source, "expect"]
+    assert [subprocess.run([*bare, seconds], capture_output=True).returncode for seconds in ("0", "no number")] == [0, 1]
 
 
 def test_a_malformed_template_is_invalid() -> None:

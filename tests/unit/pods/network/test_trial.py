@@ -105,3 +105,22 @@ async def test_kubernetes_words_stay_in_the_log() -> None:
     cluster = TriedCluster()
     cluster.admit = refuse
     assert await cluster.trial.try_once() == trial.NOT_FINISHED
+
+
+@pytest.mark.parametrize(("gate_image", "verdict"), [("", trial.NO_GATE), ("python", trial.ENFORCED), ("busybox", trial.NO_GATE)])
+async def test_strangers_are_accepted_only_if_their_gate_runs_without_a_login(gate_image: str, verdict: TrialVerdict) -> None:
+    states = {
+        "veil": {"waiting": {"reason": "ErrImagePull"}},
+        "python": {"terminated": WELL},
+        "busybox": {"terminated": {"exitCode": 128}},
+    }
+
+    def kubelet(resource: Resource, obj: Obj) -> None:
+        run(resource, obj)
+        if resource == PODS and not obj["spec"]["imagePullSecrets"]:
+            obj["status"]["containerStatuses"] = [{"state": states[obj["spec"]["containers"][0]["image"]]}]
+
+    cluster = TriedCluster()
+    run, cluster.admit = cluster.admit, kubelet
+    settings = KubernetesSettings(image="veil", image_pull_secrets=("login",), gate_image=gate_image)
+    assert (await PolicyTrial(cluster, SystemRandom(), settings=settings).try_once(), cluster.objects) == (verdict, {})

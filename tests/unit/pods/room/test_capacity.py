@@ -235,7 +235,7 @@ async def test_the_machine_with_a_gpu_is_offered_first(scene: Scene) -> None:
     await scene.run("without")
     first = scene.placeholders[0]["spec"]
     assert (first["containers"][0]["resources"]["limits"], first["imagePullSecrets"]) == (
-        {"amd.com/gpu": "1"},
+        first["containers"][0]["resources"]["requests"] | {"amd.com/gpu": "1"},
         [{"name": "login"}],
     )
     assert (scene.capacity.free().gpu_count, scene.capacity.free().cpu_milli) == (1, 250)

@@ -9,9 +9,10 @@ import pytest
 from veil.agent.machine.promises import NOTHING
 from veil.config import KubernetesSettings
 from veil.pods.room.amounts import each, fits, requests_of, together
+from veil.pods.room.placeholder import placeholder_pod
 from veil.pods.room.plan import PLACEHOLDERS_MAX, SIZE_MAX, plan, size_of
 from veil.pods.room.quotas import given_quota
-from veil.pods.room.survey import PlaceholderPod, PlaceholderState
+from veil.pods.room.survey import PlaceholderPod, PlaceholderState, survey
 from veil.types import Figures, Obj
 
 SETTINGS = KubernetesSettings()
@@ -135,3 +136,24 @@ def test_quantities_that_veil_would_refuse_are_read() -> None:
 
 def test_a_quota_without_memory_gives_nothing() -> None:
     assert given_quota([{"spec": {"hard": {"requests.cpu": "1"}}}], (), SETTINGS).rest(NOTHING) == NOTHING
+
+
+def test_a_quota_on_limits_counts_the_limits_of_all_pods() -> None:
+    def pod(priority: str, limit: str) -> Obj:
+        container = {"resources": {"requests": {"cpu": "100m"}, "limits": {"cpu": limit}}}
+        return {"metadata": {"name": limit, "uid": limit}, "spec": {"priorityClassName": priority, "containers": [container]}}
+
+    own = {"spec": {"hard": {"cpu": "4", "memory": "1Gi"}} | by_class("In", "veil-instance")}
+    seen = survey([pod("", "1"), pod("veil-instance", "400m")], [own, {"spec": {"hard": {"limits.cpu": "2"}}}], SETTINGS)
+    assert seen.quota.rest(figures(100)).cpu_milli == (2000 - 1000 - 400) // 2
+
+
+def test_a_placeholders_limits_are_its_requests_or_enough_to_start() -> None:
+    def resources(milli: int, size: int, gpus: int = 0) -> Obj:
+        held = Figures(cpu_milli=milli, memory_bytes=size, disk_bytes=size, gpu_count=gpus)
+        return dict(placeholder_pod("room", held, SETTINGS)["spec"]["containers"][0]["resources"])
+
+    whole = resources(500, 1 << 30, 1)
+    assert whole["limits"] == whole["requests"]
+    assert resources(1, 1)["limits"] == {"cpu": "100m", "memory": "32Mi", "ephemeral-storage": "16Mi"}
+    assert resources(0, 0)["limits"] == {"cpu": "100m", "memory": "32Mi"}

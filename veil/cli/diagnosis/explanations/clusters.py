@@ -27,6 +27,10 @@ CLUSTERS: dict[str, tuple[str, str]] = {
         "Instances would reach the cluster's pods, machines or API server, so the node runs only its operator's own namespaces.",
         "Name these networks in the chart's value network.closed.",
     ),
+    "GateImageUnusable": (
+        "A pod without pull secrets cannot run the gate's image, so the node accepts only its operator's own namespaces.",
+        "Name a public image with Python in the chart's value gateImage.",
+    ),
     "TrialNotFinished": (
         "The pods that try NetworkPolicies did not finish, so the node accepts only its operator's own namespaces.",
         "See the node's log. The node tries again by itself.",
