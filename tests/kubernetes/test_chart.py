@@ -47,6 +47,10 @@ def test_values_arrive_as_settings(tmp_path: Path) -> None:
     assert settings.kubernetes.storage_classes == ("fast", "slow")
 
 
+def test_the_gates_image_arrives(tmp_path: Path) -> None:
+    assert load_settings(tmp_path, environment(objects(tmp_path, gateImage="python:3"))).kubernetes.gate_image == "python:3"
+
+
 def test_no_setting_makes_the_node_publish_an_address(tmp_path: Path) -> None:
     wished = {"VEIL_LIBP2P_LISTEN": "/ip4/0.0.0.0/tcp/4001", "VEIL_LIBP2P_ANNOUNCE": "/ip4/192.0.2.1/tcp/4001"}
     settings = load_settings(tmp_path, environment(objects(tmp_path, settings=wished)))
