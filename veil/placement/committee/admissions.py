@@ -10,6 +10,7 @@ out of turn is still shed before it is evaluated (:mod:`veil.placement.committee
 more nodes give a liar no more of that.
 """
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from statistics import median_high
@@ -115,7 +116,7 @@ class Admissions:
         in_time_s = WAIT_SHARE * self.local.settings.release_s
         if took_s > in_time_s:
             self._at_once = max(1, self._at_once - 1)
-        elif self._load() >= self._at_once and took_s * (self._at_once + 1) <= in_time_s * self._at_once:
+        elif self._loads().total() >= self._at_once and took_s * (self._at_once + 1) <= in_time_s * self._at_once:
             self._at_once += 1
         self._at_once = min(self._at_once, self._at_once_max(in_time_s))
 
@@ -131,7 +132,7 @@ class Admissions:
         for peer in self._order():
             if self._queues[peer].admitted_s is not None:
                 continue
-            if self._load() >= self._at_once:
+            if self._is_full_for(self._queues[peer].organisation):
                 break
             self._queues[peer].admitted_s = self.local.now()
             admitted.add(peer)
@@ -142,16 +143,24 @@ class Admissions:
         waiting = self._turns.order(sorted(peer for peer, queue in self._queues.items() if queue.waiting), lambda peer: peer)
         return self._organisations.order(waiting, lambda peer: self._queues[peer].organisation)
 
-    def _load(self) -> int:
-        """Counts undecided rounds, and admissions that are about to be used.
+    def _is_full_for(self, organisation: Address) -> bool:
+        """Where several rounds are admitted at once, those of one other organisation never take all places."""
+        loads = self._loads()
+        is_one_other = self._at_once > 1 and len(loads) == 1 and organisation not in loads
+        return loads.total() >= self._at_once and not is_one_other
+
+    def _loads(self) -> Counter[Address]:
+        """Counts each organisation's undecided rounds, and admissions that are about to be used.
 
         An unused one counts only briefly: the members may each have admitted another coordinator, and then agree on the next.
         """
-        now, load = self.local.now(), 0
+        now, loads = self.local.now(), Counter[Address]()
         for queue in self._queues.values():
-            load += sum(now < since_s + self._overdue_s(queue) for since_s in queue.rounds.values())
-            load += queue.admitted_s is not None and now < queue.admitted_s + self.local.settings.commit_s / 2
-        return load
+            loads[queue.organisation] += sum(now < since_s + self._overdue_s(queue) for since_s in queue.rounds.values())
+            loads[queue.organisation] += (
+                queue.admitted_s is not None and now < queue.admitted_s + self.local.settings.commit_s / 2
+            )
+        return +loads
 
     def _overdue_s(self, queue: _Queue) -> float:
         """Returns how long its rounds count. Each other organisation has one voice in that."""

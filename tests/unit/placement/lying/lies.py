@@ -29,6 +29,8 @@ def coordinates_whatever_runs(node):
     coordinator.shards._should_act = coordinator.shards.may_place = lambda *arguments: True
     coordinator.leases.get = lambda key: None
     coordinator.leases.staying = lambda found: []
+    for key in coordinator.leases.all():
+        coordinator.backlog.lost_holder(key)
 
 
 def answers_renewals(node, reply):
