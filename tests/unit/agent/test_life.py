@@ -494,11 +494,13 @@ class Unserialised(WorkQueue[Any]):
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.simulation
 async def test_random_changes_end_at_what_is_desired(host: Any, seed: int) -> None:
     """Applies, deletes, crashes, gaps and restarts of the agent: in the end the runtime has exactly what is desired."""
     await random_changes(host, seed)
 
 
+@pytest.mark.long
 async def test_an_agent_with_a_broken_queue_is_caught(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("veil.agent.agent.WorkQueue", Unserialised)
     await host.restart_agent()

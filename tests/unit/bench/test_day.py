@@ -10,6 +10,7 @@ from bench.day.timeline import Timeline
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey
 
 
+@pytest.mark.long
 def test_the_shortest_day_places_all_that_fits_once(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--nodes", "20", "--workloads", "6", "--hours", "0.15", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)

@@ -30,6 +30,7 @@ def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
     assert many["names"] < 1.2 * few["names"], (few, many)
 
 
+@pytest.mark.long
 def test_a_change_sends_as_many_bytes_among_many_replicas() -> None:
     few, many = (in_virtual_time(growth.home_load(11, replicas, periods=1))["changing"] for replicas in (50, 200))
     assert many["names_mb_s"] < 1.2 * few["names_mb_s"], (few, many)

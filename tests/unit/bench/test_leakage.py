@@ -46,6 +46,7 @@ def test_the_figures_have_something_to_tell(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("about", [0, 1], ids=["cpu", "memory"])
+@pytest.mark.simulation
 def test_a_tenant_among_sixteen_nodes_learns_no_more_than_it_did(cluster: Cluster, about: int) -> None:
     found = told(cluster, Rounds(), about)
     assert found[1] <= ONE
@@ -57,6 +58,7 @@ def test_the_bound_would_notice_a_question_to_one_node(cluster: Cluster) -> None
     assert told(cluster, Rounds(candidates=4), 1, decisions=1)[1] > 1.3 * ONE
 
 
+@pytest.mark.long
 def test_the_bound_would_notice_levels_of_what_is_left_over_alone() -> None:
     """As in epochs of earlier versions."""
     earlier = Cluster.simulated(seeds=range(60, 61), jobs=1500, levels="left-over")
@@ -82,6 +84,7 @@ def test_a_node_that_accepts_only_its_share_does_not_count_its_room_out(cluster:
     assert 1.5 * limited < unlimited
 
 
+@pytest.mark.long
 def test_a_takeover_tells_nothing_because_a_place_cannot_grow(cluster: Cluster) -> None:
     assert bulk(cluster, Successor(), every=EVERY) == pytest.approx((0, 0), abs=1e-9)
     assert max(bulk(cluster, Successor(grows=True), every=EVERY)) > 0.5
@@ -100,6 +103,7 @@ def test_who_asks_alone_needs_leave_in_every_cluster_that_says_nothing_of_it() -
 
 
 @pytest.mark.parametrize("apart", [False, True], ids=["filling", "apart"])
+@pytest.mark.simulation
 def test_a_group_and_a_question_tell_a_tenant_less_than_a_placement(cluster: Cluster, apart: bool) -> None:
     placement, group, question = (
         bulk(cluster, Search(replicas=3, apart=apart, of=of), every=EVERY)[1] for of in ("placement", "group", "question")

@@ -106,6 +106,7 @@ def test_single_replicas_are_placed_as_the_simulation_of_single_replicas_does() 
     assert np.allclose(simulate_replicas(past, "best-fit", 7).accepted, simulate(past, Exact(past, "best-fit", 7)).accepted)
 
 
+@pytest.mark.long
 def test_thirty_replicas_take_few_decisions_and_pack_like_an_order() -> None:
     done = CliRunner().invoke(several.main, ["--seeds", "2", "--jobs", "200", "--replicas", "30", "--json"])
     assert done.exit_code == 0, done.output

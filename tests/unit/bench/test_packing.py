@@ -37,6 +37,7 @@ def past() -> History:
 
 @pytest.mark.parametrize("reference", packing.REFERENCES.values(), ids=["own", "small", "large"])
 @pytest.mark.parametrize("resources", [2, 4])
+@pytest.mark.simulation
 def test_scores_are_those_of_the_tables_and_the_clear_circuit(reference: dict[Name, int] | None, resources: int) -> None:
     small = history(seeds=range(SEED, SEED + 1), nodes=8, jobs=120, resources=resources)
     encoding, rng = default_encoding(reference), np.random.default_rng(SEED)
@@ -70,6 +71,7 @@ def test_scores_are_those_of_the_tables_and_the_clear_circuit(reference: dict[Na
     assert hopeful > 0
 
 
+@pytest.mark.long
 def test_stale_telemetry_makes_nodes_refuse_and_loses_more(past: History) -> None:
     fresh, stale = (simulate(past, Encoded(past, default_encoding(), SEED), age=age) for age in (0, 10))
     assert fresh.refusals.max() == 0
@@ -78,6 +80,7 @@ def test_stale_telemetry_makes_nodes_refuse_and_loses_more(past: History) -> Non
 
 
 @pytest.mark.parametrize("profile", packing.PROFILES)
+@pytest.mark.simulation
 def test_a_short_run_says_what_a_profile_loses(profile: Profile) -> None:
     assert -1.0 < packing.loss_of(profile, jobs=600) < LOSS_PCT
 
@@ -146,6 +149,7 @@ def test_a_seed_replays() -> None:
     assert (runs[0] != runs[2]).any()
 
 
+@pytest.mark.long
 def test_the_command_prints_one_line_and_a_chart(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(packing, "SEEDS", 2)
     chart, points = tmp_path / "chart.svg", tmp_path / "points.svg"

@@ -177,6 +177,7 @@ def error_of_picked_tables(inputs: CircuitInputs, look_up: LookUpInput) -> float
     return float(look_up.errors(np.stack([own_row(tries[one], true) for one in picked])).mean())
 
 
+@pytest.mark.long
 def test_inputs_picked_for_their_rounding_error_lose_their_bias() -> None:
     """An error has a deviation of 7 steps, so the mean of 24 unbiased ones has 1.4. The best tenth of tries is off by 7."""
     look_up = LookUpInput()

@@ -51,6 +51,7 @@ def accuse(dealer: SeatedDealer, accusation: DealerAccusation, *, readers: tuple
     dealer.serves = lambda reader, asked, content: accusing if asked == name and reader in readers else content
 
 
+@pytest.mark.long
 async def test_a_cheat_in_one_run_is_caught_exactly_if_that_run_is_not_kept(tmp_path: Path) -> None:
     caught = []
     for seed, turn in itertools.product(range(6), (0, 1)):
@@ -199,6 +200,7 @@ async def test_a_chain_that_stands_still_is_blamed_on_no_dealer(tmp_path: Path) 
     assert (await table.finish()).block == 101
 
 
+@pytest.mark.long
 async def test_a_dealer_that_stops_at_its_coin_gets_no_second_pick_from_a_reorg(tmp_path: Path) -> None:
     for seed in range(4):
         undisturbed = await DealersTable(tmp_path / f"{seed}-whole", runs=4, seed=seed).finish()
@@ -247,6 +249,7 @@ async def test_a_proven_cheat_gets_no_second_attempt(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("readers", [(0, 1), (0,)], ids=["to both", "to anna alone"])
 @pytest.mark.parametrize("charge", [charge for charge in get_args(Charge) if charge != "partial"])
+@pytest.mark.simulation
 async def test_a_false_accusation_convicts_the_accuser(tmp_path: Path, charge: Charge, readers: tuple[int, ...]) -> None:
     table = DealersTable(tmp_path)
     anna, bert, cleo = table.dealers

@@ -97,6 +97,7 @@ def send_too_large_a_header(cleo: SeatedDealer, kind: StepKind) -> str:
         ),
     ],
 )
+@pytest.mark.simulation
 async def test_a_dealer_without_a_usable_header_is_named_and_nothing_is_lost(
     tmp_path: Path, kind: StepKind, fault: Callable[[SeatedDealer, StepKind], str]
 ) -> None:
@@ -162,6 +163,7 @@ async def test_a_dealer_without_the_payload_that_it_signed_is_named(
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("readers", [(0, 1), (0,)], ids=["to both", "to anna alone"])
+@pytest.mark.simulation
 async def test_a_malformed_header_convicts(tmp_path: Path, kind: StepKind, readers: tuple[int, ...]) -> None:
     table = table_for(tmp_path, kind)
     anna, bert, cleo = table.dealers

@@ -30,7 +30,7 @@ async def restarted(dealer: SeatedDealer, write: int) -> object:
 
 
 @pytest.mark.parametrize("first", range(SLICES))
-@pytest.mark.simulation
+@pytest.mark.long
 async def test_a_kill_at_any_write_loses_nothing(tmp_path: Path, first: int) -> None:
     undisturbed = await DealersTable(tmp_path / "whole", 2).finish()
     for write in itertools.count(1 + first, SLICES):

@@ -63,7 +63,7 @@ def test_the_secret_is_bits_and_each_dealers_terms_are_whole_words(dealers: int)
 
 
 @pytest.mark.parametrize("changed", range(3))
-@pytest.mark.simulation
+@pytest.mark.long
 def test_one_dealers_seed_changes_half_of_all_joint_bits(changed: int) -> None:
     """So the others together know neither the secret nor the noise."""
     before, _ = made(3)
@@ -73,6 +73,7 @@ def test_one_dealers_seed_changes_half_of_all_joint_bits(changed: int) -> None:
 
 
 @pytest.mark.parametrize("dealers", DEALERS)
+@pytest.mark.long
 def test_the_public_key_has_one_dealers_noise_and_its_square_that_of_all(dealers: int) -> None:
     run, keys = made(dealers)
     key, secret = PublicKey.from_bytes(keys.public_key), run.secret(0).view(np.int64)

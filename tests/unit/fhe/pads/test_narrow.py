@@ -52,6 +52,7 @@ def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -
         PublicKeyEncryptor(KEY.to_bytes(), earlier).check_pads(OWN, made.content)
 
 
+@pytest.mark.long
 def test_keys_of_132_bits_have_bounds_and_a_version_of_their_own(made: Made) -> None:
     text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
     encryptor = PublicKeyEncryptor(KEY_132.to_bytes(), text)

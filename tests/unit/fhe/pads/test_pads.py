@@ -61,6 +61,7 @@ def test_a_difference_of_another_length_is_refused(made: Made) -> None:
             add(made.pads[0], KEY.name, sent)
 
 
+@pytest.mark.long
 def test_both_verifiers_take_an_honest_batch(made: Made) -> None:
     assert check(KEY, OWN, made.content) == made.pads
     assert accepts_batch(KEY.to_bytes(), OWN, made.content)

@@ -213,6 +213,7 @@ def test_a_killed_process_is_seen_dead_by_all_in_half_the_time_of_a_silent_one(s
     assert {of for _, _, of in network.deaths()} == {killed, silent}
 
 
+@pytest.mark.long
 def test_whose_connections_break_all_at_once_and_are_made_again_is_not_declared_dead(simulate):
     network = simulate(30, loss=0.1)
     network.run(10)

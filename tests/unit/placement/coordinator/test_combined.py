@@ -70,6 +70,7 @@ def answer_of(world):
         ((), {"together": True, "policy": "Spread"}),
     ],
 )
+@pytest.mark.simulation
 def test_each_replica_finds_its_data_without_a_back_off(world_of, rules, more, sealed):
     nodes = [3, 5, 0, 4, 1, 2]
     world = world_of("abcdef", workload_apart(6, *rules, places=data_on(*nodes), **more), sealed=sealed)
@@ -118,6 +119,7 @@ def test_a_preference_of_a_group_gives_way_within_one_search(world_of, free):
     assert sorted(running_on(world)) == [0, 1, 2, 3]
 
 
+@pytest.mark.long
 def test_a_group_that_lacked_company_starts_once_each_organisation_has_room(world_of):
     """The pause is so long that the nodes have forgotten their turns, and so do not tie."""
     ranks, pause_s = workload_apart(3, ONE_EACH, together=True, policy="LowestCost"), 2 * GROUP_SETTINGS.round_s
@@ -133,6 +135,7 @@ def test_a_group_that_lacked_company_starts_once_each_organisation_has_room(worl
 
 
 @pytest.mark.parametrize("channel", [False, True])
+@pytest.mark.simulation
 def test_a_drained_replica_of_a_group_stays_in_its_organisation(world_of, channel):
     alter = dict.fromkeys(range(6), lambda node: setattr(node.view, "channel", channel))
     world = world_of("aabbcc", workload_apart(3, ONE_EACH, together=True), settings=GROUP_SETTINGS, alter=alter)

@@ -68,6 +68,7 @@ def has_a_full_disk(node):
 
 @pytest.mark.parametrize("rooms", ROOMS)
 @pytest.mark.parametrize("policy", POLICIES)
+@pytest.mark.simulation
 def test_thirty_replicas_are_placed_in_few_decisions_and_cost_what_an_order_costs(world_of, policy, rooms):
     world = world_of(ROOMS[rooms], 30, policy=policy, traits=UNLIKE)
     assert sum(world.placed()) == 30
@@ -78,6 +79,7 @@ def test_thirty_replicas_are_placed_in_few_decisions_and_cost_what_an_order_cost
 
 @pytest.mark.parametrize("policy", ["Spread", "PriorityRoundRobin"])
 @pytest.mark.parametrize(("nodes", "replicas"), [(3, 2), (3, 30), (16, 12), (16, 30)])
+@pytest.mark.simulation
 def test_spreading_gives_each_node_one_in_turn(world_of, policy, nodes, replicas):
     placed = world_of([40] * nodes, replicas, policy=policy, traits=UNLIKE).placed()
     assert (sum(placed), max(placed) - min(placed) <= 1) == (replicas, True)
@@ -125,6 +127,7 @@ def test_the_precise_profile_asks_for_more_marks_after_the_five_cheapest_nodes(w
 
 
 @pytest.mark.parametrize("rooms", ROOMS)
+@pytest.mark.simulation
 def test_anti_affinity_gives_each_node_with_room_one_and_the_rest_waits(world_of, rooms):
     world = world_of(ROOMS[rooms], 30, apart=True)
     assert world.placed() == [min(1, room) for room in ROOMS[rooms]]

@@ -143,6 +143,7 @@ def test_a_site_needs_all_datasets(world_of):
 
 
 @pytest.mark.parametrize("sealed", [True, False])
+@pytest.mark.simulation
 def test_a_refusal_stays_shown_while_other_sites_run_their_replicas(world_of, sealed):
     world = world_of(study(3), THREE, refusing={3: NOT_APPROVED}, settings=SETTINGS, sealed=sealed, moves_on=True)
     world.wait(4 * SETTINGS.round_s)

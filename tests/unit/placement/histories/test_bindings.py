@@ -130,6 +130,7 @@ def test_a_stand_in_goes_on_wherever_somebody_died_for_good(step):
 # the log
 
 
+@pytest.mark.long
 def test_what_was_signed_is_appended_together_when_half_of_its_time_is_over(monkeypatch):
     monkeypatch.setattr(bindings, "SIGNED_TERMS", 2)
     for seed in seeds(2):
@@ -244,6 +245,7 @@ class Counted(World):
                 self.twice_s.append(self.now - self.since.pop(key))
 
 
+@pytest.mark.long
 def test_what_liars_have_signed_twice_ends_at_the_next_renewal():
     twice_s = []
     for seed in range(3, 3 + TWIN_HISTORIES):  # from the one on in which it was so when this was written
@@ -294,6 +296,7 @@ def test_a_coordinator_that_takes_the_log_s_silence_for_an_answer_is_found_out()
         (does_not_ask_again, some_sign, 48, {"evaluation_s": QUICK}),
     ],
 )
+@pytest.mark.long
 def test_a_broken_twin_is_found_out(broken, whole, first, more):
     def world(customise, calm=False, **how):
         return lambda seed: World(seed, customise=customise, **({"faults": NoFaults(lag_s=1.0)} if calm else {}), **how)

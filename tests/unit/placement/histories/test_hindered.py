@@ -23,6 +23,7 @@ def _cheap(monkeypatch):
 
 
 @pytest.mark.parametrize("faster", [STRANGER, COORDINATOR])
+@pytest.mark.long
 def test_who_is_always_faster_stops_no_shard(faster):
     world = World(0, faults=NoFaults(), quiet_at=0, replicas=(2,), faster=faster)
     world.run(until_s=8 * TURN_S)

@@ -83,6 +83,7 @@ def narrow(seed, customise, **more):
     return World(seed, customise=customise, **more)
 
 
+@pytest.mark.long
 def test_with_five_members_a_liar_changes_nothing_and_is_named():
     named = 0
     for seed in seeds(HISTORIES):
@@ -231,6 +232,7 @@ def believes_in_silence(node):
 
 
 @pytest.mark.parametrize(("looks", "match"), [(False, "nobody looked for"), (True, "whose commitment the member has")])
+@pytest.mark.long
 def test_nobody_is_made_silent(monkeypatch, looks, match):
     ignores(monkeypatch, looks=looks)
 

@@ -69,6 +69,7 @@ def asks_the_first(node):
 
 
 @pytest.mark.parametrize(("customise", "shared"), [(None, True), (asks_the_first, False)])
+@pytest.mark.long
 def test_a_larger_committee_decides_more(monkeypatch, customise, shared):
     """Three of six evaluate each round."""
     world = flood(monkeypatch, 6, 10, customise=customise, committee=6)
@@ -102,6 +103,7 @@ def evaluates_everything(node):
     node.core.member._evaluations = FirstInFirstOut()
 
 
+@pytest.mark.long
 def test_a_member_that_evaluates_what_was_given_up_is_found_out(monkeypatch):
     world = flood(monkeypatch, 16, 10, customise=evaluates_everything)
     assert pace(world) < 0.9

@@ -74,6 +74,7 @@ def cloned_unnoticed(node):
     node.core.member._checks = [check for check in MEMBER_CHECKS if check is not telemetry_is_fresh]
 
 
+@pytest.mark.long
 def test_no_member_decides_two_rounds_on_one_pad():
     found = False
     for seed in range(9, 30):  # with the same capacity free, a pad used twice is a ciphertext used twice: mostly that shows

@@ -224,6 +224,7 @@ RENEWED_AND_AWAY = {"falls": lambda node, effect: isinstance(effect, AskRenewal)
         (keeps_silent, 6, {"crash": 0.05, "lag_s": 1.0}, {"replicas": MANY, "evaluation_s": QUICK, "settings": SELDOM}),
     ],
 )
+@pytest.mark.long
 def test_a_broken_twin_is_found_out(broken, first, faults, more):
     """A twin that only a rare history finds out keeps the kind of epoch in which that history was found."""
 
@@ -235,6 +236,7 @@ def test_a_broken_twin_is_found_out(broken, first, faults, more):
     world(None)(seed).run()
 
 
+@pytest.mark.long
 def test_three_coordinators_at_once_are_held_apart_by_the_log():
     for seed in range(6):
         World(seed, customise=all_ranks_act, faults=NoFaults(lag_s=1.0)).run(until_s=200)
