@@ -12,7 +12,7 @@ from msgspec import Struct
 from veil.manifest.kubernetes import statefulsets
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.types import Obj
-from veil.wire.peers.backups import HOOK_TIMEOUT_MAX_S
+from veil.wire.scalars import HOOK_TIMEOUT_MAX_S
 
 EVERY = "veil.dev/backup"
 KEEP = "veil.dev/backup-keep"

@@ -7,6 +7,7 @@ from msgspec import Meta
 from veil.types import TAINTS_MAX
 
 LABELS_MAX = 16
+HOOK_TIMEOUT_MAX_S = 6 * 3600
 
 Labels = Annotated[dict[str, str], Meta(max_length=LABELS_MAX)]
 Taints = Annotated[dict[str, str], Meta(max_length=TAINTS_MAX)]

@@ -28,7 +28,8 @@ from veil.types import Generation, ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Envelope, encode_envelope, object_id
-from veil.wire.peers.backups import HOOK_TIMEOUT_MAX_S, BackupAnswer, BackupOrder
+from veil.wire.peers.backups import BackupAnswer, BackupOrder
+from veil.wire.scalars import HOOK_TIMEOUT_MAX_S
 from veil.wire.steering import Steering
 
 HERE, UID = "a" * 32, bytes(range(16))

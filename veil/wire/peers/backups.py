@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message
-from veil.wire.scalars import Bytes16, UInt
+from veil.wire.scalars import HOOK_TIMEOUT_MAX_S, Bytes16, UInt
 
 BACKUP = "backup/2"
 """Answers a BackupOrder or a BackupStop with a BackupAnswer."""
@@ -14,7 +14,6 @@ BACKUP = "backup/2"
 OLD_BACKUP = "backup/1"
 """Answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
 
-HOOK_TIMEOUT_MAX_S = 6 * 3600
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400
 """Twice the most that a claim may keep: old copies stay while their removal fails."""
