@@ -27,6 +27,9 @@ The workloads of one file come in several blocks.
 They are told to wait for it from the start: rounds of their own would queue ahead of the pool's.
 """
 
+EARLY_MAX = 1024
+"""How many waiting replicas are kept in mind whose workload this node has not read yet."""
+
 
 class PoolsCapability(Capability):
     """Gives each waiting replica one pool at most."""
@@ -43,13 +46,15 @@ class PoolsCapability(Capability):
             tell=placement.tell_coordinator,
         )
         self._queued: set[ReplicaKey] = set()
+        self._early: set[ReplicaKey] = set()
+        """The replicas that were said to wait before they had an Instance here: their coordinator read the block first."""
         self._pooled: set[ReplicaKey] = set()
         """The replicas that have had a pool since they last had a node."""
         self._has_news = False
         self._running: dict[ObjectId, tuple[PlacePool, asyncio.Task[None]]] = {}
         self._left_over: set[ObjectId] = set()
         node.state.store.subscribe("Instance", self._instance_changed)
-        node.state.reports.on_unshown = self._place_reported
+        node.state.reports.on_unshown = self._reported_unshown
 
     def loops(self) -> list[Periodic]:
         return [
@@ -62,9 +67,14 @@ class PoolsCapability(Capability):
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _place_reported(self, key: ReplicaKey, status: InstanceStatus) -> None:
+    def _reported_unshown(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:
             self._running[key.object_id][0].reasons[key.replica] = status.reason
+        elif not status.message.startswith(IN_QUEUE):
+            self._early.discard(key)
+        elif len(self._early) < EARLY_MAX:
+            self._early.add(key)
+            self._has_news = True
 
     def _generation(self, of: ObjectId) -> Generation | None:
         found = anchored(self._state.view, of)
@@ -73,6 +83,8 @@ class PoolsCapability(Capability):
     def _instance_changed(self, event: WatchEvent) -> None:
         spec, status = event.object["spec"], event.object.get("status") or {}
         key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
+        if status.get("message") or status.get("node"):
+            self._early.discard(key)
         if event.type != "DELETED" and str(status.get("message", "")).startswith(IN_QUEUE):
             self._has_news |= key not in self._queued
             self._queued.add(key)
@@ -94,6 +106,7 @@ class PoolsCapability(Capability):
         for workloads in pools_of(await self._waiting()):
             self._pooled.update(key for workload in workloads for key in workload.keys)
             self._begin(PlacePool(self._host, workloads, self._random.bytes(16)))
+        self._early.clear()
 
     def _begin(self, pool: PlacePool) -> None:
         task = asyncio.create_task(pool.run(), name="a pool")
@@ -103,7 +116,7 @@ class PoolsCapability(Capability):
     async def _waiting(self) -> list[WaitingWorkload]:
         """Returns the workloads of this node's namespaces whose replicas wait, as far as it can read their sizes."""
         by_workload: dict[ObjectId, list[ReplicaKey]] = {}
-        for key in sorted(self._queued - self._pooled):
+        for key in sorted((self._queued | self._early) - self._pooled):
             if key.generation == self._generation(key.object_id):
                 by_workload.setdefault(key.object_id, []).append(key)
         waiting = []

@@ -2,10 +2,12 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from veil.errors import ChainUnavailable
+from veil.node.pools import capability
 from veil.node.pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
 from veil.node.pools.pool import PlacePool, PoolHost
 from veil.placement import reasons
@@ -14,7 +16,7 @@ from veil.placement.settings import LAN
 from veil.types import ReplicaKey
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources, encode_envelope
-from veil.wire.placement.rounds import Bound, Leaf
+from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.steering import Steering
 
@@ -145,3 +147,21 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
     await PlacePool(replace(cluster.host, create=fails), ALIKE, bytes(16)).run()
     await asyncio.sleep(LAN.lease_s)
     assert (len(cluster.waits), cluster.deleted) == (len(ALIKE), [])
+
+
+@pytest.mark.parametrize(("said_next", "pools"), [(reasons.IN_QUEUE, 1), ("a round is open", 0)])
+async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, said_next, pools):
+    read, node = {}, Mock(**{"upkeep.writer": AsyncMock(), "work.placement.local.settings": LAN})
+    node.work.placement.local.random.bytes = bytes
+    node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
+    monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
+    monkeypatch.setattr(capability, "are_allowed", lambda view: True)
+    home = capability.PoolsCapability(node)
+    for message in (reasons.IN_QUEUE, said_next):
+        for one in ALIKE:
+            node.state.reports.on_unshown(one.keys[0], InstanceStatus(phase="Pending", message=message, observed_s=0))
+    read.update({one.envelope.object_id: Mock(envelope=one.envelope, generation=1) for one in ALIKE})
+    await home.loops()[0].work()
+    await asyncio.sleep(0)
+    await home.close()
+    assert node.upkeep.writer.create_pool.await_count == pools
