@@ -9,7 +9,8 @@ import ctypes
 import gc
 import os
 import re
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TextIO
@@ -20,6 +21,13 @@ with each such piece that is freed, up to 32 MB, and the next one is part of a h
 
 COLLECT_AFTER = (20_000, 20, 20)
 """gc's thresholds; Python's own are 700, 10 and 10."""
+
+REST_S = 10.0
+RESTING_SHARE = 0.05
+"""A process rests if it has used less than this share of a processor for REST_S."""
+
+TRIM_AFTER_S = 0.5
+"""How much processor time lies between two trims at least. One takes some milliseconds."""
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 _MADV_DONTNEED = 4
@@ -63,11 +71,31 @@ def give_back(smaps: TextIO | None = None) -> None:
     A process that may open no file passes its ``smaps``, open.
     """
     gc.collect()
+    trim(smaps)
+
+
+def trim(smaps: TextIO | None = None) -> None:
+    """Does what :func:`give_back` does without the search for garbage, which holds up a large process."""
     libc = ctypes.CDLL(None)
     if hasattr(libc, "malloc_trim"):
         libc.malloc_trim(ctypes.c_size_t(0))
     for start, end in unchanged_files(smaps.read() if smaps else Path("/proc/self/smaps").read_text()):
         libc.madvise(ctypes.c_void_p(start), ctypes.c_size_t(end - start), _MADV_DONTNEED)
+
+
+class TrimAtRest:
+    """Trims a process once when it comes to rest after work. Its owner calls :meth:`look` every REST_S."""
+
+    def __init__(self, used_s: Callable[[], float] = time.process_time, act: Callable[[], None] = trim) -> None:
+        self._used_s = used_s
+        self._act = act
+        self._looked_s = self._trimmed_s = used_s()
+
+    async def look(self) -> None:
+        before_s, self._looked_s = self._looked_s, self._used_s()
+        if self._looked_s - before_s < RESTING_SHARE * REST_S and self._looked_s - self._trimmed_s >= TRIM_AFTER_S:
+            self._trimmed_s = self._looked_s
+            self._act()
 
 
 def unchanged_files(smaps: str) -> list[tuple[int, int]]:

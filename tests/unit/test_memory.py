@@ -106,3 +106,12 @@ def test_authorities_are_left_out_within_and_loaded_afterwards(
     with memory.without_authorities():
         assert ssl.create_default_context().get_ca_certs() == []
     assert (dict(os.environ), ssl.create_default_context().get_ca_certs()) == before
+
+
+async def test_a_process_is_trimmed_once_when_its_work_has_ended() -> None:
+    used_s, trimmed_at = [0.0], []
+    trimming = memory.TrimAtRest(lambda: sum(used_s), lambda: trimmed_at.append(len(used_s) - 1))
+    for period_s in (0.01, 3.0, 3.0, 0.01, 0.01, 0.01):
+        used_s.append(period_s)
+        await trimming.look()
+    assert trimmed_at == [4]

@@ -4,6 +4,7 @@ import asyncio
 import logging
 from functools import cached_property, partial
 
+from veil import memory
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
 from veil.node.conditions.disk import CHECK_S
@@ -82,6 +83,7 @@ class Duties:
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             Periodic("health", self._sync_health, HEALTH_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
+            Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
             once_caught_up("data of deleted claims", self._prune_claims, PRUNE_S),
             Periodic("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),

@@ -7,6 +7,7 @@ from typing import Protocol
 
 import trio
 
+from veil import memory
 from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, VeilError, WireInvalid
 from veil.identity import Identity
@@ -111,6 +112,7 @@ class Daemon:
             await self._reach.look()
             await self._parent.send(Ready(addresses=tuple(self._host.addresses())))
             nursery.start_soon(self._heartbeat.run)
+            nursery.start_soon(_trim_at_rest)
             nursery.start_soon(self._tell_all)
             nursery.start_soon(self._reach.run)
             if self._neighbours is not None:
@@ -214,3 +216,10 @@ class Daemon:
     async def _tell_all(self) -> None:
         async for news in self._news_out:
             await self._parent.send(news)
+
+
+async def _trim_at_rest() -> None:
+    trimming = memory.TrimAtRest()
+    while True:
+        await trio.sleep(memory.REST_S)
+        await trimming.look()
