@@ -1,5 +1,6 @@
 """Applies, scales and deletes workloads, as home nodes and the controller do."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -10,6 +11,8 @@ from bench.day.node import SETTINGS, THRESHOLD
 from tests.unit.placement.simulator import doubles
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.ranking import shard_of
+from veil.rollout.plan import next_step
+from veil.rollout.state import Desired, Observed
 from veil.store.rows import ObjectRow
 from veil.types import Figures, Generation, ObjectId, ReplicaKey
 from veil.wire.objects import encode_envelope, read_envelope
@@ -48,18 +51,28 @@ class Workloads:
         return workload
 
     def scale(self, workload: Workload, replicas: int, cause: str) -> None:
-        """Sets the count: the highest numbers end. With 0 the workload is deleted."""
+        """Sets the count. With 0 the workload is deleted."""
         cluster, of, envelope = self._cluster, workload.row.object_id, read_envelope(workload.row.envelope)
         workload.row = _changed(workload.row, replicas=replicas) if replicas else replace(workload.row, deleting=True)
         cluster.chain.write(workload.row)
-        numbers = range(workload.replicas, replicas)
+        numbers, ending = self._step(workload, replicas)
         cluster.replicas.want((WantedReplica(of, GENERATION, one, envelope.namespace, envelope.name) for one in numbers), cause)
-        for key in (ReplicaKey(of, GENERATION, number) for number in range(replicas, workload.replicas)):
+        for key in (ReplicaKey(of, GENERATION, number) for number in ending):
             cluster.replicas.retire(key)
             if (holder := cluster.replicas.running.get(key)) is not None:
                 cluster.wake(cluster.nodes[holder], SETTINGS.renew_s / 2)
         workload.replicas = replicas
         cluster.wanted_changed(shard_of(of))
+
+    def _step(self, workload: Workload, count: int) -> tuple[Iterable[int], Iterable[int]]:
+        """Returns the numbers that begin and those that end. A DaemonSet follows the real plan; others lose their highest."""
+        if workload.kind != "daemonset":
+            return range(workload.replicas, count), range(count, workload.replicas)
+        replicas, of = self._cluster.replicas, workload.row.object_id
+        runs = {key.replica: key in replicas.running for key in replicas.wanted[shard_of(of)] if key.object_id == of}
+        there = [Observed(name=str(one), generation=GENERATION, replica=one, ready=runs[one], is_heard=True) for one in runs]
+        step = next_step(Desired(generation=GENERATION, replicas=count, every_node=True), there)
+        return [number for _, number in step.create], map(int, step.remove)
 
 
 def _changed(row: ObjectRow, **changes: Any) -> ObjectRow:

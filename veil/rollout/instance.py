@@ -66,7 +66,8 @@ def desired_of(workload: Obj) -> Desired:
         parallel=bool(spec.get("parallel")),
         partition=int(spec.get("partition", 0)),
         is_over=record is not None and record.covers(int(generation), replicas),
-        is_placed_by_number=bool(spec.get("together") or spec.get("everyNode")),
+        is_placed_by_number=bool(spec.get("together")),
+        every_node=bool(spec.get("everyNode")),
     )
     if spec.get("trial"):
         return Desired(generation=desired.generation, replicas=replicas, strategy=ALL_AT_ONCE, is_placed_by_number=True)

@@ -29,11 +29,13 @@ class Desired:
     is_over: bool = False
     """True if the chain says that this work has ended."""
     is_placed_by_number: bool = False
-    """True for a group, a trial, and a Workload with a replica on every node."""
+    """True for a group and a trial."""
+    every_node: bool = False
+    """True if ``replicas`` follows the number of nodes, each of which runs one."""
 
     @property
     def goes_by_number(self) -> bool:
-        """True if its Instances are exactly the numbers below ``replicas``. Otherwise one is as good as another."""
+        """True if its Instances are exactly the numbers below ``replicas``. Otherwise the numbers can have gaps."""
         return self.ordered or self.ends or self.parallelism is not None or self.is_placed_by_number
 
 

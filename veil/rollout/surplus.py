@@ -16,6 +16,7 @@ def surplus_of(desired: Desired, alive: Collection[Observed]) -> list[Observed]:
     """Returns those of ``alive`` that are too many, but for those that :func:`leaving` returns.
 
     An Instance of which nothing is known yet is not judged: a new coordinator makes one for each number before it hears them.
+    A DaemonSet loses only Instances without a node. Its count can fall while the replica of the node that left still looks well.
     """
     above = [one for one in alive if one.replica >= desired.replicas]
     if desired.goes_by_number or not desired.replicas:
@@ -23,7 +24,8 @@ def surplus_of(desired: Desired, alive: Collection[Observed]) -> list[Observed]:
     unplaceable = [one for one in above if not one.is_placed]
     left_out = {*unplaceable, *leaving(desired, above)}
     judged = [one for one in alive if one not in left_out and (one.is_placed or one.is_heard)]
-    return unplaceable + sorted(judged, key=_best_first)[desired.replicas :]
+    worst = sorted(judged, key=_best_first)[desired.replicas :]
+    return unplaceable + [one for one in worst if not (desired.every_node and one.is_placed)]
 
 
 def leaving(desired: Desired, alive: Collection[Observed]) -> list[Observed]:

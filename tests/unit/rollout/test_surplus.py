@@ -35,9 +35,28 @@ def test_the_order_is_that_of_kubernetes(going: int) -> None:
     assert step(5 - going, dict(enumerate(WORST_FIRST))) == removal(*reversed(range(going)))
 
 
-@pytest.mark.parametrize("spec", [{"ordered": True}, {"together": True}, {"everyNode": True}, {"parallelism": 2}], ids=str)
+@pytest.mark.parametrize("spec", [{"ordered": True}, {"together": True}, {"parallelism": 2}], ids=str)
 def test_replicas_that_are_known_by_their_number_go_by_it(spec: Obj) -> None:
     assert step(1, {0: READY | {"restarts": 2}, 1: READY}, **spec) == removal(1)
+
+
+@pytest.mark.parametrize("spec", [{}, RECREATE, {"paused": True}], ids=str)
+@pytest.mark.parametrize("other", WORST_FIRST[1:], ids=str)
+def test_a_daemonset_loses_only_the_replica_whose_node_has_left(other: Obj, spec: Obj) -> None:
+    assert not step(1, {0: READY, 1: other}, everyNode=True, **spec), "the count can fall before the lease ends"
+    assert step(1, {0: UNPLACED, 1: other}, everyNode=True, **spec) == removal(0)
+    assert not step(1, {1: other}, everyNode=True, **spec)
+    assert step(0, {1: other}, everyNode=True, **spec) == removal(1)
+
+
+def test_a_daemonset_with_gaps_is_rolled_out_one_by_one() -> None:
+    web = workload(3, 4)
+    web["spec"] |= {"everyNode": True, "strategy": {"maxSurge": 0, "maxUnavailable": 1}}
+    there = [running(web, replica) for replica in (1, 4, 7)]
+    for new, old in enumerate((7, 4, 1)):
+        assert next_step(*seen(web, there, 0.0)) == RolloutStep(create=((4, new),), remove=(f"web-3-{old}",))
+        there = [running(web, new, 4), *there[:-1]]
+    assert not next_step(*seen(web, there, 0.0))
 
 
 def test_a_high_number_stays_and_scaling_up_fills_the_gaps() -> None:

@@ -1,8 +1,8 @@
 """A home node records how many replicas a Workload has that is to run on every node.
 
 The first home node that is alive counts the nodes that may run one and writes the number, as a user does who scales. Rounds see
-to the rest: at most one replica is on a node. A node that runs one counts also when it takes nothing new any more, or the replica
-of another node would end in its place. A site that has the workload's datasets counts also before it has approved the owner, so
+to the rest: at most one replica is on a node. A node that runs one counts also when it takes nothing new any more, or a node that
+joins would be left without a replica. A site that has the workload's datasets counts also before it has approved the owner, so
 that a replica waits for it and says why.
 """
 

@@ -18,7 +18,7 @@ from veil.placement.coordinator.groups.searches import NO_ROOM, GroupSearches, S
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.narrowing import NO_ROOM_APART, has_data
 from veil.placement.coordinator.notes import Notes
-from veil.placement.coordinator.openings import TOO_FEW_TOGETHER, RoundObstacle, RoundOpenings
+from veil.placement.coordinator.openings import NO_NODE_LACKS, TOO_FEW_TOGETHER, RoundObstacle, RoundOpenings
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.pace import RoundPace
 from veil.placement.coordinator.quorum import MemberOrder
@@ -408,6 +408,8 @@ class Coordinator:
         if len(members) < parts.key_epoch.threshold:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
         plan = self._openings.plan(group, parts.key_epoch, found, self._holders(found))
+        if plan is NO_NODE_LACKS:
+            self.backlog.hasten(found.object_id, found.generation)  # looking costs no decision, and a node may be back soon
         if isinstance(plan, RoundObstacle):
             return self._postpone(group, *plan)
         if self.queue.is_unanswered:

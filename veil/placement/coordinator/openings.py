@@ -39,6 +39,7 @@ class RoundObstacle(NamedTuple):
 
 TOO_FEW_SELECTED = RoundObstacle(reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their permission")
 TOO_FEW_TOGETHER = RoundObstacle(reasons.FEW_CANDIDATES, "too few nodes of other organisations are left to be asked together")
+NO_NODE_LACKS = RoundObstacle(reasons.NO_NODE_FITS, "no node that lacks a replica can take one now")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,6 +74,8 @@ class RoundOpenings:
             return RoundObstacle(*self._sites.told(found, group[0].wanted.replica) or nobody)
         if not has_company(view, found.object_id, found.envelope):
             return TOO_FEW_SELECTED
+        if found.envelope.steering.every_node and all(map(self.local.is_gone, able.difference(holders.values()))):
+            return NO_NODE_LACKS
         absent, most = self._exclusions(group[0], able), draws.places_max(epoch, profile)
         nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most)
         if nodes.obstacle is not None:

@@ -15,7 +15,7 @@ def is_above(found: Anchored, key: ReplicaKey) -> bool:
 
 
 def may_stay_above(found: Anchored) -> bool:
-    """True if the workload wants replicas, and any one of them is as good as another."""
+    """True if the workload wants replicas, and their numbers mean nothing to it."""
     envelope, steering = found.envelope, found.envelope.steering
-    by_number = steering.ordered or steering.every_node or steering.parallelism is not None or is_group(envelope)
+    by_number = steering.ordered or steering.parallelism is not None or is_group(envelope)
     return envelope.replicas > 0 and not by_number

@@ -43,7 +43,7 @@ async def test_the_number_follows_the_nodes() -> None:
     world.store.put(instance)
     world.register(third, name="node-3", status="Cordoned", rv=3)
     await replica_counts.sync()
-    assert counted == [2, 3], "it runs on there, and another node's must not end in its place"
+    assert counted == [2, 3], "it runs on there, so its replica is not free for another node"
     world.register(third, name="node-3", status="Gone", rv=3)
     await replica_counts.sync()
     assert counted == [2, 3, 2]
