@@ -20,6 +20,7 @@ from veil.node.instances.replicas import (
     ending_replicas,
     wanted_replicas,
 )
+from veil.node.instances.reports import SHOWS_S
 from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.capability import refuse_repeats
@@ -78,6 +79,7 @@ class Duties:
             Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
             once_caught_up(Duty.FOREIGN, self._drop_foreign, RESYNC_S, rest_s=STATUS_REST_S),
             Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),
+            Periodic("shown workloads", self._check_shown, SHOWS_S),
             once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             Periodic("health", self._sync_health, HEALTH_S),
@@ -212,6 +214,10 @@ class Duties:
     async def _complete_copies(self) -> None:
         await self._parts.upkeep.replication.sync()
         await self._parts.upkeep.resealing.sync()
+
+    async def _check_shown(self) -> None:
+        if self._parts.state.reports.check_shown():
+            self._parts.circles.wake(Duty.STATUS)
 
     async def _sync_status(self) -> None:
         self._parts.state.reports.refresh_workloads()

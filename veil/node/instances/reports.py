@@ -8,7 +8,6 @@ hears, so silence is not taken for the last word: after a lease nothing is calle
 """
 
 import logging
-import math
 from collections import Counter
 from collections.abc import Callable, Iterable
 
@@ -79,7 +78,6 @@ class InstanceReports:
         self._due = {_key(one) for one in store.list("Workload")}
         """The workloads whose status may have changed."""
         self._due_namespaces: set[str] = set()
-        self._shows_asked_s = -math.inf
         for kind in ("Namespace", "Workload", "Instance"):
             store.subscribe(kind, self._changed)
         self.is_writing_status = False
@@ -238,11 +236,14 @@ class InstanceReports:
         elif not self.is_writing_status:
             self._due.add(_key(obj))
 
+    def check_shown(self) -> bool:
+        """Makes the workloads due whose Instances this node has begun or ceased to show. Returns True if there are any."""
+        turned = [key for key, made_of in self._computed.items() if made_of[0] != str(self._shows(object_id(*key)))]
+        self._due.update(turned)
+        return bool(turned)
+
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""
-        if (now_s := self._clock.monotonic_s()) - self._shows_asked_s >= SHOWS_S:
-            self._shows_asked_s = now_s
-            self._due.update(key for key, made_of in self._computed.items() if made_of[0] != str(self._shows(object_id(*key))))
         while self._due_namespaces:
             self._due.update(map(_key, self._store.list("Workload", self._due_namespaces.pop())))
         for key in sorted(self._due):

@@ -24,7 +24,7 @@ from veil.node.instances.replicas import (
     ending_replicas,
     wanted_replicas,
 )
-from veil.node.instances.reports import SHOWS_S, SILENT_RENEWALS, InstanceReports
+from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
 from veil.placement.settings import LAN
 from veil.rollout.instance import STOPPED, new_instance
 from veil.rollout.lives import changed, ended
@@ -305,13 +305,14 @@ async def test_a_workloads_status_counts_its_instances(world: World) -> None:
 
 async def test_a_node_that_is_not_told_says_so_until_it_is(world: World) -> None:
     told: set[ObjectId] = set()
-    elsewhere = InstanceReports(world.store, world.projection, clock := HandClock(), shows=lambda of: of in told)
+    elsewhere = InstanceReports(world.store, world.projection, HandClock(), shows=lambda of: of in told)
     elsewhere.refresh_workloads()
     shown = world.store.get("Workload", "default", "hello")
     assert {entry["reason"] for entry in shown["status"]["conditions"]} == {"Withheld"}
     assert [cell(shown, column, 0.0) for column in WORKLOAD.columns[:3]] == ["?/2", "Unknown", "Withheld"]
+    assert not elsewhere.check_shown()
     told.add(HELLO)
-    clock.time_s += SHOWS_S
+    assert elsewhere.check_shown()
     elsewhere.refresh_workloads()
     shown = world.store.get("Workload", "default", "hello")
     assert [cell(shown, column, 0.0) for column in WORKLOAD.columns[:3]] == ["0/2", "False", "InstancesMissing"]
