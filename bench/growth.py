@@ -25,6 +25,7 @@ Meter = Callable[[], float]
 """Returns how much work was done so far."""
 
 REPLICAS_EACH = 10
+OBJECTS_PER_POLICY = 50
 SETTLE_S = 0.45
 """How long after a write everything that it woke has run, rests included."""
 
@@ -36,14 +37,18 @@ async def _cluster(nodes: int) -> AsyncIterator[MadeUpCluster]:
             yield cluster
 
 
-async def write_costs(objects: int, *, nodes: int = 3, writes: int = 21, meter: Meter = time.process_time) -> dict[str, float]:
+async def write_costs(
+    objects: int, *, nodes: int = 3, policies: int = 0, writes: int = 21, meter: Meter = time.process_time
+) -> dict[str, float]:
     """Returns the median cost of one write of each kind, from its block until the node has done all that follows from it.
 
     The ``objects`` before it are ConfigMaps, Workloads without replicas and their Services, in equal parts and in one namespace.
+    Each of the ``policies`` selects one of these workloads.
     """
     async with _cluster(nodes) as cluster:
         kinds = {"ConfigMap": cluster.config_map, "Workload": cluster.workload, "Service": cluster.service}
         cluster.write(*(make(f"old-{at}") for make in kinds.values() for at in range(objects // len(kinds))))
+        cluster.write(*(cluster.policy(f"old-{at}") for at in range(policies)))
         await asyncio.sleep(SETTLE_S)
         costs: dict[str, list[float]] = {kind: [] for kind in kinds}
         for at in range(writes):
@@ -112,6 +117,9 @@ def measure(*, objects: int, nodes: int, replicas: int, periods: int, writes: in
     costs = {
         f"{many} objects, {among} nodes": in_virtual_time(write_costs(many, nodes=among, writes=writes)) for many, among in sizes
     }
+    for many in (100, objects):
+        policies = many // OBJECTS_PER_POLICY
+        costs[f"{many} objects, {policies} policies"] = in_virtual_time(write_costs(many, policies=policies, writes=writes))
     load = in_virtual_time(home_load(nodes, replicas, periods=periods))
     return {
         "write_cpu_ms": {size: {kind: round(cost * 1000, 2) for kind, cost in each.items()} for size, each in costs.items()},

@@ -192,6 +192,11 @@ class MadeUpCluster:
         spec = {"selector": {LABEL_WORKLOAD: name}, "ports": [{"port": 80}]}
         return self._for_homes("Service", name, spec)
 
+    def policy(self, name: str) -> Change:
+        """Returns what writes a NetworkPolicy that lets only the workload of the same name connect to itself."""
+        own = {"podSelector": {"matchLabels": {LABEL_WORKLOAD: name}}}
+        return self._for_homes("NetworkPolicy", name, own | {"ingress": [{"from": [own]}]})
+
     def workload(self, name: str, replicas: int = 0) -> Change:
         """Returns what writes a Workload, its demand, and the append that spreads its replicas over the other nodes."""
         of, peers = object_id(NAMESPACE, name), [*self._others]

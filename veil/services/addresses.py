@@ -7,7 +7,7 @@ keeps its address while it exists: many programs ask for a name once and never a
 """
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable
 from ipaddress import IPv4Address
 
 from veil.manifest.network.service_addresses import POOL as POOL
@@ -20,21 +20,41 @@ SERVICES_PORT = 7954
 """The firewall leads connections to an address of POOL to this port of the node's end of each link."""
 
 
-def assign(services: Iterable[str], before: Mapping[str, str]) -> dict[str, str]:
-    """Returns an address for each service; those of ``before`` stay.
+class AddressBook:
+    """Holds the ``addresses`` of services (``namespace/name``) and of their replicas (``namespace/name/replica``).
 
-    Raises ValueError when there are more services than addresses.
+    A change makes a new dictionary, so other threads may keep reading the one that they have.
     """
-    wanted = sorted(set(services))
-    if len(wanted) > POOL.num_addresses - 2:
-        raise ValueError(f"{len(wanted)} services on one node")
-    found = {service: before[service] for service in wanted if service in before}
-    taken = set(found.values())
-    for service in wanted:
-        if service not in found:
-            found[service] = _free(service, taken)
-            taken.add(found[service])
-    return found
+
+    def __init__(self, addresses: dict[str, str]) -> None:
+        self.addresses = addresses
+        self._taken = set(addresses.values())
+        self._names: dict[str, list[str]] = {}
+        """All that has an address, by its service."""
+        for name in addresses:
+            self._names.setdefault(_service_of(name), []).append(name)
+
+    def update(self, wanted: Iterable[str], gone: Collection[str] = ()) -> None:
+        """Gives each ``wanted`` name an address, and frees those of the ``gone`` services and their replicas.
+
+        Raises ValueError, and changes nothing, when there are more names than addresses.
+        """
+        new = sorted({name for name in wanted if name not in self.addresses})
+        freed = sum(len(self._names.get(service, ())) for service in gone)
+        if (count := len(self.addresses) + len(new) - freed) > POOL.num_addresses - 2:
+            raise ValueError(f"{count} services on one node")
+        if new or freed:
+            self.addresses = self.addresses.copy()
+        for service in gone:
+            self._taken.difference_update(map(self.addresses.pop, self._names.pop(service, ())))
+        for name in new:
+            self.addresses[name] = _free(name, self._taken)
+            self._taken.add(self.addresses[name])
+            self._names.setdefault(_service_of(name), []).append(name)
+
+
+def _service_of(name: str) -> str:
+    return "/".join(name.split("/")[:2])
 
 
 def usual(service: str) -> str:

@@ -21,7 +21,8 @@ from veil.errors import ContainerFailed
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
 from veil.runtime.machine.leftovers import cgroup_roots
 from veil.services import proxy
-from veil.services.addresses import assign
+from veil.services.addresses import AddressBook
+from veil.services.differences import differences
 from veil.services.policies import Policies, policies_of
 from veil.services.state import (
     HOST_PORTS,
@@ -74,6 +75,9 @@ class CarrierSupervisor:
         self._on_served = on_served
         self._record = directory / RECORDS.replace("*", _version())
         self._state = self._last()
+        self._book = AddressBook(self._state.addresses)
+        self._addressed = self._state.services
+        """The services that the book has. After a failed write they are ahead of the state."""
         self._lock = threading.Lock()
         self._is_written = self._started = False
         self.problem = "it has not started yet"
@@ -180,10 +184,18 @@ class CarrierSupervisor:
         assert node is not None
         with self._lock:
             state = structs.replace(self._state, node=(node.pid, node.start_ticks), **changed)
-            state = structs.replace(state, addresses=assign(_called(state), state.addresses))
+            state = structs.replace(state, addresses=self._addresses(state.services))
             if state != self._state or not self._is_written:
                 self._file.write(state)
                 self._state = state
+
+    def _addresses(self, services: tuple[Service, ...]) -> dict[str, str]:
+        """Returns the addresses of ``services``. A replica keeps its own while the service exists, also if it is not ready."""
+        changed = differences(self._addressed, services, lambda one: (one.namespace, one.name))
+        wanted = (name for one in changed.values() if one is not None for name in _called(one))
+        self._book.update(wanted, ["/".join(key) for key, one in changed.items() if one is None])
+        self._addressed = services
+        return self._book.addresses
 
     def _last(self) -> CarrierState:
         """What was known before the node's start holds until something newer is."""
@@ -234,14 +246,11 @@ def end(directory: Path) -> None:
     proxy.stop(directory)
 
 
-def _called(state: CarrierState) -> Iterator[str]:
-    """All that needs an address: services, and their replicas, also those that are not ready for the moment."""
-    services = {f"{one.namespace}/{one.name}": one for one in state.services}
-    yield from services
-    for called, one in services.items():
-        yield from (f"{called}/{of.name}-{ready.replica}" for of in one.workloads for ready in of.ready)
-        yield from (f"{called}/{of.name}-{rank}" for of in one.workloads for rank in range(of.ranks))
-    yield from (called for called in state.addresses if called.rpartition("/")[0] in services)
+def _called(service: Service) -> Iterator[str]:
+    """Yields the names that need an address: the service's, and those of its replicas."""
+    yield (called := f"{service.namespace}/{service.name}")
+    yield from (f"{called}/{of.name}-{ready.replica}" for of in service.workloads for ready in of.ready)
+    yield from (f"{called}/{of.name}-{rank}" for of in service.workloads for rank in range(of.ranks))
 
 
 def _version() -> str:

@@ -5,7 +5,7 @@ names of workloads, addresses and numbers, which a node compares without knowing
 """
 
 from ipaddress import IPv4Network
-from typing import Annotated, Literal
+from typing import Annotated, Literal, NamedTuple
 
 from msgspec import Meta
 
@@ -89,6 +89,13 @@ class NamespacePolicies(Message, frozen=True, tag="veil/namespace-policies.1"):
 
     workloads: Annotated[tuple[RuledWorkload, ...], Meta(max_length=_WORKLOADS_MAX)]
     policies: Annotated[tuple[ReadPolicy, ...], Meta(max_length=POLICIES_MAX + 1)]
+
+
+class EncodedPolicies(NamedTuple):
+    """Holds the fields of a NamespacePolicies, with each item as its canonical bytes."""
+
+    workloads: tuple[bytes, ...]
+    policies: tuple[bytes, ...]
 
 
 NOTHING = ReadPolicy(selected=None, ingress=(), egress=())

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from bench.mesh.wires import Wire
+from tests.doubles.policies import read_policies
 from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import (
     INTERNET,
@@ -34,7 +35,6 @@ from tests.seeds import SEED
 from veil.agent.network.networks import Networks, networks_in
 from veil.agent.plan.network_spec import Network
 from veil.errors import NotFound
-from veil.manifest.network.network_policies import read_policies
 from veil.manifest.validation.validate import read
 from veil.mesh.interfaces import machine_addresses
 from veil.runtime.ports import PortMapping

@@ -6,7 +6,7 @@ from typing import Any
 import yaml
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.services.addresses import assign
+from veil.services.addresses import usual
 
 Run = Callable[..., Awaitable[Any]]
 
@@ -49,7 +49,7 @@ async def test_who_is_behind_a_service(served: FakeNode, kubectl: Run) -> None:
     served.store.put(an_instance("web-1-0", node="node-1"))
     served.store.put(an_instance("web-1-1", phase="Creating"))
     name, found, _ = (await kubectl("get", "endpoints")).out.splitlines()[1].split()
-    address = assign(["default/web/web-0"], {})["default/web/web-0"]
+    address = usual("default/web/web-0")
     assert (name, found) == ("web", f"{address}:8080"), "by which address instances reach the replica, at the Service's port"
     named = "jsonpath={.subsets[0].notReadyAddresses[0].targetRef.name}"
     assert (await kubectl("get", "ep", "web", "-o", named)).out == "web-1-1"

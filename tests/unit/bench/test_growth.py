@@ -1,17 +1,20 @@
 """A node's work does not grow with the square. Work is counted in executed lines of ``veil``, which no machine changes."""
 
+import asyncio
 import json
+from pathlib import Path
 
 import pytest
 
 from bench import growth
-from bench.made_up import in_virtual_time
+from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
 from tests.doubles.lines import lines_counted
+from veil.node.instances.reports import SHOWS_S
 
 
 def write_lines(objects: int) -> dict[str, float]:
     with lines_counted() as meter:
-        return in_virtual_time(growth.write_costs(objects, writes=5, meter=meter))
+        return in_virtual_time(growth.write_costs(objects, policies=objects // 10, writes=5, meter=meter))
 
 
 def home_lines(nodes: int, replicas: int) -> dict[str, float]:
@@ -21,8 +24,21 @@ def home_lines(nodes: int, replicas: int) -> dict[str, float]:
 
 def test_a_write_costs_the_same_among_many_objects() -> None:
     few, many = write_lines(10), write_lines(300)
-    assert all(many[kind] < 1.2 * few[kind] for kind in ("ConfigMap", "Workload")), (few, many)
-    assert many["Service"] - few["Service"] < 100 * 100, "each of 100 names is only handed to the carrier again"
+    assert all(many[kind] < 1.1 * few[kind] for kind in few), (few, many)
+
+
+def test_a_status_follows_without_a_write_when_the_node_ceases_to_show_a_workload(tmp_path: Path) -> None:
+    async def story() -> None:
+        async with made_up_cluster(tmp_path, 3) as cluster:
+            state = cluster.parts.state
+            cluster.write(cluster.workload("web"))
+            await asyncio.sleep(SHOWS_S + 1)  # until its conditions are written
+            assert "Withheld" not in str(state.store.get("Workload", NAMESPACE, "web")["status"])
+            state.reports._shows = lambda of: False
+            await asyncio.sleep(SHOWS_S + 1)
+            assert "Withheld" in str(state.store.get("Workload", NAMESPACE, "web")["status"])
+
+    in_virtual_time(story())
 
 
 def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
@@ -46,5 +62,5 @@ def test_a_renewal_costs_the_same_among_many_nodes() -> None:
 def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]) -> None:
     growth.main(["--short", "--json"])
     found = json.loads(capsys.readouterr().out)
-    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 3
+    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 5
     assert all(found["home_cores"][state]["all"] > 0 for state in ("steady", "changing"))

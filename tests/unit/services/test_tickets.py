@@ -10,7 +10,7 @@ from veil.identity import Identity
 from veil.services.tickets import CLOCKS_S, STEP_S, TICKET_S, check, give
 from veil.types import ClusterId, Secret
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.network_policies import CLOSED
+from veil.wire.network_policies import CLOSED, EncodedPolicies
 from veil.wire.objects import object_id
 from veil.wire.peers.services import (
     OPEN_MAX_BYTES,
@@ -92,7 +92,7 @@ def test_an_answers_size_tells_little(count: int) -> None:
     services = (NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=(behind,)),)
     ticket = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     answer = ServicesAnswer(services=services, policies=None, ticket=ticket)
-    data = PreparedAnswer([(one, encode(one)) for one in services], None).encoded(ticket)
+    data = PreparedAnswer(services, [*map(encode, services)], None).encoded(ticket)
     assert len(data) % 1024 == 0
     assert structs.replace(decode(data, ServicesAnswer), padding=b"") == answer
 
@@ -101,7 +101,8 @@ def test_an_answers_size_tells_little(count: int) -> None:
 def test_a_prepared_answer_has_the_canonical_bytes_and_their_digest(count: int) -> None:
     """CBOR writes these lengths of an array in three ways."""
     one = NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=())
-    prepared, ticket = PreparedAnswer([(one, encode(one))] * count, CLOSED), give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
+    prepared = PreparedAnswer([one] * count, [encode(one)] * count, EncodedPolicies((), tuple(map(encode, CLOSED.policies))))
+    ticket = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     answer = decode(prepared.encoded(ticket), ServicesAnswer)
     assert (answer.services, answer.policies, answer.ticket) == ((one,) * count, CLOSED, ticket)
     assert prepared.digest(ticket) == sha256(encode(answer))

@@ -7,9 +7,12 @@ direction.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Network, ip_network
+from itertools import chain, repeat
 from typing import Any, NamedTuple
 
+from veil.manifest.network.label_index import LabelIndex, PodLabel, text_labels
 from veil.manifest.network.services import labels_of, ports_of, template_of
+from veil.manifest.network.sorted_table import SortedTable
 from veil.manifest.parse import Path
 from veil.types import Obj, PeerId
 from veil.wire.codec import encode
@@ -18,7 +21,7 @@ from veil.wire.network_policies import (
     POLICIES_MAX,
     POLICIES_MAX_BYTES,
     RULES_MAX,
-    NamespacePolicies,
+    EncodedPolicies,
     OutsideNetwork,
     PolicyRule,
     PortRange,
@@ -40,6 +43,9 @@ OF_REPLICAS = (
 
 Labels = Mapping[str, str]
 
+_EVERY: PodLabel = ("", "")
+"""Every workload is indexed under this label too."""
+
 
 class _Workload(NamedTuple):
     """Holds what selectors and names of ports are looked up in."""
@@ -50,10 +56,19 @@ class _Workload(NamedTuple):
 
 
 class _Space(NamedTuple):
-    """Holds a namespace's name and workloads."""
+    """Holds a namespace's name and workloads, while one policy is read."""
 
     name: str
     workloads: Mapping[str, _Workload]
+    having: LabelIndex
+    asked: set[PodLabel]
+    """Only workloads with one of these labels have a bearing on the policy."""
+
+    def candidates(self, labels: Labels) -> list[str]:
+        """Returns the sorted workloads that have the rarest of ``labels``, or all for no labels. Notes that label as asked."""
+        rarest = min(text_labels(labels), key=lambda label: len(self.having.of(label)), default=_EVERY)
+        self.asked.add(rarest)
+        return sorted(self.having.of(rarest))
 
 
 class _Peers(NamedTuple):
@@ -84,27 +99,71 @@ def _holds(expression: Obj, labels: Labels) -> bool:
     return value is None
 
 
-def read_policies(
-    policies: Iterable[Obj], workloads: Iterable[Obj], peers: Callable[[str], tuple[PeerId, ...]]
-) -> NamespacePolicies | None:
-    """Reads the policies of one namespace; returns None where it has none. ``peers`` gives the nodes that run a workload."""
-    listed = sorted(policies, key=lambda one: str(one["metadata"]["name"]))
-    if not listed:
-        return None
-    known = {str(one["metadata"]["name"]): _seen(one) for one in workloads if template_of(one)}
-    space = _Space(str(listed[0]["metadata"].get("namespace", "")), known)
-    found: list[ReadPolicy] = []
-    room = POLICIES_MAX_BYTES
-    for policy in listed:
-        read = _read(policy, space)
-        room -= len(encode(read))
-        if room < 0 or len(found) == POLICIES_MAX:
-            found.append(NOTHING)
-            break
-        found.append(read)
-    return NamespacePolicies(
-        workloads=tuple(RuledWorkload(name=name, peers=peers(name)) for name in sorted(known)), policies=tuple(found)
-    )
+class PolicyTable:
+    """Holds what the policies of one namespace come to, and reads a policy again only after a change that concerns it.
+
+    ``peers`` gives the nodes that run a workload.
+    """
+
+    def __init__(self, namespace: str, peers: Callable[[str], tuple[PeerId, ...]]) -> None:
+        self._namespace = namespace
+        self._peers = peers
+        self._workloads: dict[str, _Workload] = {}
+        self._having = LabelIndex()
+        """The workloads by their pods' labels."""
+        self._ruled = SortedTable[bytes]()
+        self._policies = SortedTable[tuple[str, Obj]]()
+        self._encoded: dict[str, bytes] = {}
+        """Each ReadPolicy that is still current."""
+        self._asking = LabelIndex()
+        """The policies, by the labels of the workloads that have a bearing on them."""
+        self._unread = 0
+        self._fitting: tuple[bytes, ...] = ()
+
+    def update(self, workloads: Mapping[str, Obj | None], policies: Mapping[str, Obj | None], *, unread: int) -> EncodedPolicies:
+        """Accepts changed objects by name, with None for deleted ones. A workload also counts as changed if its nodes have.
+
+        The namespace has ``unread`` more policies, which allow nothing.
+        """
+        concerned = set(policies)
+        for name, workload in workloads.items():
+            concerned.update(*map(self._asking.of, self._put_workload(name, workload or {})))
+        for name, policy in policies.items():
+            self._policies.put(name, None if policy is None else (name, policy))
+        for name in concerned:
+            self._encoded.pop(name, None)
+            self._asking.put(name, ())
+        if concerned or unread != self._unread:
+            self._unread, self._fitting = unread, tuple(self._within_limits(unread))
+        return EncodedPolicies(tuple(self._ruled.values), self._fitting)
+
+    def _put_workload(self, name: str, workload: Obj) -> Iterable[PodLabel]:
+        """Returns the workload's old and new labels if policies can tell the difference."""
+        if not template_of(workload):
+            self._ruled.put(name, None)
+            self._workloads.pop(name, None)
+            return self._having.put(name, ())
+        self._ruled.put(name, encode(RuledWorkload(name=name, peers=self._peers(name))))
+        if (seen := _seen(workload)) == self._workloads.get(name):
+            return ()
+        self._workloads[name], labels = seen, (_EVERY, *text_labels(seen.labels))
+        return self._having.put(name, labels) + labels
+
+    def _within_limits(self, unread: int) -> Iterator[bytes]:
+        """Yields the policies until one exceeds a limit. Those after it are not read."""
+        read = (self._encoded.get(name) or self._encode(name, policy) for name, policy in self._policies.values)
+        room = POLICIES_MAX_BYTES
+        for at, data in enumerate(chain(repeat(encode(NOTHING), unread), read)):
+            if (room := room - len(data)) < 0 or at == POLICIES_MAX:
+                yield encode(NOTHING)
+                return
+            yield data
+
+    def _encode(self, name: str, policy: Obj) -> bytes:
+        space = _Space(self._namespace, self._workloads, self._having, set())
+        self._encoded[name] = encode(_read(policy, space))
+        self._asking.put(name, space.asked)
+        return self._encoded[name]
 
 
 def _seen(workload: Obj) -> _Workload:
@@ -142,7 +201,8 @@ def types_of(spec: Obj) -> Iterable[str]:
 def _selected(selector: Obj, space: _Space) -> Workloads:
     if not selector.get("matchLabels") and not selector.get("matchExpressions"):
         return None
-    return tuple(name for name in sorted(space.workloads) if matches(selector, space.workloads[name].labels))
+    candidates = space.candidates(selector.get("matchLabels") or {})
+    return tuple(name for name in candidates if matches(selector, space.workloads[name].labels))
 
 
 def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
@@ -220,7 +280,7 @@ def _by_ports(rule: Obj, workloads: Workloads, space: _Space) -> Iterator[tuple[
         yield workloads, _ranges(rule, {})
         return
     groups: dict[tuple[PortRange, ...], list[str]] = {}
-    for name in sorted(space.workloads) if workloads is None else workloads:
+    for name in space.candidates({}) if workloads is None else workloads:
         if ports := _ranges(rule, space.workloads[name].ports):
             groups.setdefault(ports, []).append(name)
     yield from ((tuple(names), ports) for ports, names in groups.items())

@@ -11,6 +11,7 @@ from typing import NamedTuple, TypeVar
 
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes.deployments import deployment_of
+from veil.manifest.network.label_index import LabelIndex, text_labels
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.sidecars import lasting
 from veil.types import LABEL_WORKLOAD, Obj
@@ -54,9 +55,6 @@ class Listed(NamedTuple):
     """A Service selects these workloads, also those without its ports."""
 
 
-PodLabel = tuple[str, str]
-
-
 class NameTable:
     """Holds the ``names`` of one namespace. A change costs as much as the names that it concerns."""
 
@@ -64,25 +62,25 @@ class NameTable:
         self.names: dict[str, Listed] = {}
         self.workloads: dict[str, Obj] = {}
         self.services: dict[str, Obj] = {}
-        self._having = _LabelIndex()
+        self._having = LabelIndex()
         """The workloads by their pods' labels."""
         self._unindexed: set[str] = set()
         """The workloads that are not in that index yet, because no Service has needed it."""
-        self._selecting = _LabelIndex()
+        self._selecting = LabelIndex()
         """The Services, each by the one label of its selector that the fewest others have there."""
 
     def update(self, workloads: Mapping[str, Obj | None], services: Mapping[str, Obj | None]) -> set[str]:
         """Takes changed objects by name, with None for deleted ones. Returns the names that may have changed."""
         for name, service in services.items():
             _put(self.services, name, service)
-            selector = _text_labels(((service or {}).get("spec") or {}).get("selector") or {})
+            selector = text_labels(((service or {}).get("spec") or {}).get("selector") or {})
             self._selecting.put(name, sorted(selector, key=lambda label: len(self._selecting.of(label)))[:1])
         for name, workload in workloads.items():
             _put(self.workloads, name, None if template_of(workload or {}).get("hostNetwork") else workload)
         self._unindexed.update(workloads)
         concerned = {*workloads, *services}
         for name in [*self._unindexed] if self.services else [name for name in workloads if name not in self.workloads]:
-            labels = _text_labels(labels_of(self.workloads[name])) if name in self.workloads else []
+            labels = text_labels(labels_of(self.workloads[name])) if name in self.workloads else []
             concerned.update(*map(self._selecting.of, (*self._having.put(name, labels), *labels)))
             self._unindexed.remove(name)
         for name in concerned:
@@ -96,27 +94,6 @@ class NameTable:
                 return one
         workload = self.workloads.get(name)
         return _own(name, workload) if workload is not None and _is_reached(workload) else None
-
-
-class _LabelIndex:
-    """Finds the names that have a label."""
-
-    def __init__(self) -> None:
-        self._labels: dict[str, list[PodLabel]] = {}
-        self._names: dict[PodLabel, set[str]] = {}
-
-    def of(self, label: PodLabel) -> set[str]:
-        return self._names.get(label, set())
-
-    def put(self, name: str, labels: list[PodLabel]) -> list[PodLabel]:
-        """Replaces a name's labels, and returns those that it had."""
-        for label in (before := self._labels.get(name, [])):
-            self._names[label].remove(name)
-            _put(self._names, label, self._names[label] or None)
-        for label in labels:
-            self._names.setdefault(label, set()).add(name)
-        _put(self._labels, name, labels or None)
-        return before
 
 
 def _put(table: dict[K, V], key: K, value: V | None) -> None:
@@ -162,12 +139,7 @@ def _called(workload: Obj) -> tuple[PortCalled, ...]:
     )
 
 
-def _text_labels(labels: Mapping[str, object]) -> list[PodLabel]:
-    """Writers choose what a template holds, and only texts are labels."""
-    return [(key, value) for key, value in labels.items() if isinstance(value, str)]
-
-
-def _selected(service: Obj, workloads: Mapping[str, Obj], having: _LabelIndex) -> Listed:
+def _selected(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) -> Listed:
     spec = service.get("spec") or {}
     selector, given = spec.get("selector") or {}, spec.get("ports") or ()
     each = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)

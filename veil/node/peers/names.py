@@ -4,21 +4,22 @@ Every node with an Instance of the namespace asks every few seconds, and nearly 
 """
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
-from msgspec import structs
-
-from veil.manifest.network.network_policies import read_policies
+from veil.manifest.network.network_policies import PolicyTable
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, NameTable, opens_unlisted
+from veil.manifest.network.sorted_table import SortedTable
 from veil.node.instances.replicas import object_of
 from veil.node.instances.reports import InstanceReports
+from veil.store.ahead import Key
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.types import Clock, Obj, ObjectId, PeerId
 from veil.wire.codec import encode
-from veil.wire.network_policies import NamespacePolicies
+from veil.wire.network_policies import EncodedPolicies
 from veil.wire.objects import KINDS, object_id
 from veil.wire.peers.patches import Patch, RecentContents
 from veil.wire.peers.services import (
@@ -36,6 +37,11 @@ from veil.wire.peers.services import (
 LISTED_S = 2.0
 """How old the list of names may be that a home node gives; who is ready is always of now."""
 
+READ_KINDS = ("Workload", "Service", "NetworkPolicy")
+
+_Changes = Mapping[str, Mapping[str, Obj | None]]
+"""Objects by kind and name, with None for deleted ones."""
+
 
 @dataclass(slots=True)
 class _Known:
@@ -43,14 +49,16 @@ class _Known:
 
     name: str = ""
     table: NameTable = field(default_factory=NameTable)
-    policies: NamespacePolicies | None = None
+    policies: EncodedPolicies | None = None
     read_s: float = -math.inf
     written: set[tuple[str, str]] | None = None
     """Kind and name of the objects that were written since; None if all have to be read."""
-    has_moved: bool = False
-    """True if something else was said of a replica since."""
-    policy_ids: list[ObjectId] = field(default_factory=list)
-    """The NetworkPolicies that the chain had then."""
+    moved: set[ObjectId] = field(default_factory=set)
+    """The workloads of whose replicas something else was said since."""
+    policy_table: PolicyTable | None = None
+    """None while the namespace has no NetworkPolicy."""
+    policy_ids: set[ObjectId] = field(default_factory=set)
+    """The NetworkPolicies that the store had then."""
     unanswered: set[str] = field(default_factory=set)
     """The names that have changed, or whose replicas have, since ``answer`` was made."""
     unshown: set[str] = field(default_factory=set)
@@ -58,8 +66,9 @@ class _Known:
     behind: dict[str, list[ObjectId]] = field(default_factory=dict)
     names_of: dict[ObjectId, set[str]] = field(default_factory=dict)
     """The workloads behind each name, and the names that lead to each workload."""
-    services: dict[str, tuple[NamedService, bytes]] = field(default_factory=dict)
-    """What ``answer`` was made of, also encoded."""
+    services: SortedTable[NamedService] = field(default_factory=SortedTable)
+    encoded: SortedTable[bytes] = field(default_factory=SortedTable)
+    """What ``answer`` was made of."""
     answer: PreparedAnswer | None = None
     recent: RecentContents = field(default_factory=RecentContents)
     """The shared answers that other nodes were given."""
@@ -90,8 +99,12 @@ class KnownNames:
         self._clock = clock
         self._known: dict[bytes, _Known] = {}
         self._ready: dict[tuple[ObjectId, bool], tuple[ReadyReplica, ...]] = {}
+        self._anchored: dict[bytes, set[ObjectId]] = {}
+        """The NetworkPolicies that the chain has, by namespace, apart from the changes in ``_anchored_due``."""
+        self._anchored_due: set[ObjectId] = set()
+        projection.subscribe_objects(self._projected)
         reports.subscribe(self._reported)
-        for kind in ("Namespace", "Workload", "Service", "NetworkPolicy"):
+        for kind in ("Namespace", *READ_KINDS):
             store.subscribe(kind, self._stored)
 
     def _reported(self, of: ObjectId) -> None:
@@ -99,13 +112,29 @@ class KnownNames:
         self._ready.pop((of, True), None)
         if (known := self._known.get(of[:16])) is not None:
             known.changed(known.names_of.get(of, ()))
-            known.has_moved = True
+            known.moved.add(of)
 
     def _stored(self, event: WatchEvent) -> None:
         kind, name = event.object["kind"], event.object["metadata"]["name"]
         known = self._known.get(object_id(name, "")[:16] if kind == "Namespace" else _namespace_of(event.object))
         if known is not None and known.written is not None and not event.is_of_status:
             known.written.add((kind, name))
+
+    def _projected(self, key: Key) -> None:
+        if key[0] == KINDS["NetworkPolicy"]:
+            self._anchored_due.add(key[1])
+
+    def _anchored_policies(self, namespace: bytes) -> set[ObjectId]:
+        while self._anchored_due:
+            of = self._anchored_due.pop()
+            row, ids = self._projection.object(KINDS["NetworkPolicy"], of), self._anchored.setdefault(of[:16], set())
+            if row is not None and not row.deleting:
+                ids.add(of)
+            else:
+                ids.discard(of)
+            if not ids:
+                del self._anchored[of[:16]]
+        return self._anchored.get(namespace, set())
 
     def forget_all_but(self, home: PeerId) -> None:
         """Forgets the namespaces of which ``home`` is no home node any more."""
@@ -131,17 +160,16 @@ class KnownNames:
         """Returns what all who may ask are told; the same object for as long as that stays the same."""
         known = self._current(namespace)
         for name in known.unanswered:
-            before, listed = known.services.get(name), known.table.names.get(name)
-            if listed is not None:
-                known.services[name] = self._service(known.name, listed, before)
-            elif before is not None:
-                del known.services[name]
-            if known.services.get(name) is not before:
+            listed = known.table.names.get(name)
+            service = None if listed is None else self._service(known.name, listed)
+            if known.encoded.put(name, None if service is None else encode(service)):
+                known.services.put(name, service)
                 known.answer = None
         known.unanswered.clear()
         if known.answer is None:
-            services = [*map(known.services.__getitem__, sorted(known.services)[:SERVICES_MAX])]
-            known.answer = PreparedAnswer(services, known.policies)
+            known.answer = PreparedAnswer(
+                known.services.values[:SERVICES_MAX], known.encoded.values[:SERVICES_MAX], known.policies
+            )
         return known.answer
 
     def patch(self, namespace: bytes, known: bytes) -> Patch:
@@ -150,8 +178,8 @@ class KnownNames:
         recent.advance(answer.shared_pieces, answer.shared_digest)
         return recent.patch(known)
 
-    def _service(self, namespace: str, one: Listed, before: tuple[NamedService, bytes] | None) -> tuple[NamedService, bytes]:
-        service = NamedService(
+    def _service(self, namespace: str, one: Listed) -> NamedService:
+        return NamedService(
             name=one.name,
             ports=one.ports[:SERVICE_PORTS_MAX],
             udp_ports=one.udp_ports[:SERVICE_PORTS_MAX],
@@ -166,7 +194,6 @@ class KnownNames:
                 for behind in one.workloads[:SERVICE_WORKLOADS_MAX]
             ),
         )
-        return before if before is not None and before[0] == service else (service, encode(service))
 
     def find(self, namespace: bytes, name: str) -> Listed | None:
         """Returns what the name leads to, as of LISTED_S ago at most."""
@@ -190,42 +217,47 @@ class KnownNames:
         known = self._known.get(namespace) or self._known.setdefault(namespace, _Known())
         if self._clock.monotonic_s() - known.read_s >= LISTED_S:
             written, known.written = known.written, None  # after an error, all objects are read
-            self._read_names(namespace, known, written)
-            if (policies := self._read_policies(namespace, known, is_written=written != set())) != known.policies:
+            if written is None or not known.name or ("Namespace", known.name) in written:
+                objects = self._start_over(namespace, known)
+            else:
+                objects = {
+                    kind: {name: self._store.find(kind, known.name, name) for of, name in written if of == kind}
+                    for kind in READ_KINDS
+                }
+            self._follow(known, known.table.update(objects["Workload"], objects["Service"]))
+            if (policies := self._read_policies(namespace, known, objects)) != known.policies:
                 known.policies, known.answer = policies, None
-            known.read_s, known.written, known.has_moved = self._clock.monotonic_s(), set(), False
+            known.read_s, known.written, known.moved = self._clock.monotonic_s(), set(), set()
         return known
 
-    def _read_names(self, namespace: bytes, known: _Known, written: set[tuple[str, str]] | None) -> None:
-        if written is None or not known.name or ("Namespace", known.name) in written:
-            workloads, services = self._objects("Workload", namespace), self._objects("Service", namespace)
-            known.name = next((str(one["metadata"]["namespace"]) for one in (*workloads.values(), *services.values())), "")
-            known.table = NameTable()
-            concerned = known.table.update(workloads, services).union(known.behind)
-        else:
-            by_kind = (
-                {name: self._store.find(kind, known.name, name) for of, name in written if of == kind}
-                for kind in ("Workload", "Service")
-            )
-            concerned = known.table.update(*by_kind)
+    def _start_over(self, namespace: bytes, known: _Known) -> _Changes:
+        """Empties the tables, and returns all objects."""
+        objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
+        known.name = next((str(one["metadata"]["namespace"]) for each in objects.values() for one in each.values()), "")
+        known.table, known.policy_table, known.policy_ids = NameTable(), None, set()
+        self._follow(known, [*known.behind])
+        return objects
+
+    def _follow(self, known: _Known, concerned: Collection[str]) -> None:
         known.changed(concerned)
         for name in concerned:
             known.follow(name)
 
-    def _read_policies(self, namespace: bytes, known: _Known, *, is_written: bool) -> NamespacePolicies | None:
+    def _read_policies(self, namespace: bytes, known: _Known, objects: _Changes) -> EncodedPolicies | None:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
-        name, before, rows = known.name, known.policy_ids, self._projection.objects(KINDS["NetworkPolicy"])
-        known.policy_ids = ids = [row.object_id for row in rows if row.object_id[:16] == namespace and not row.deleting]
-        if not is_written and ids == before:
-            if known.policies is None or not known.has_moved:
-                return known.policies
-            moved = (structs.replace(one, peers=self._runners(name, one.name)) for one in known.policies.workloads)
-            return structs.replace(known.policies, workloads=tuple(moved))
-        policies = self._objects("NetworkPolicy", namespace)
-        here = {object_id(one["metadata"]["namespace"], called) for called, one in policies.items()}
-        unread: list[Obj] = [{"metadata": {"name": "", "namespace": name}, "spec": {}} for of in ids if of not in here]
-        workloads = self._objects("Workload", namespace) if policies or unread else {}
-        return read_policies([*policies.values(), *unread], workloads.values(), lambda one: self._runners(name, one))
+        policies = objects["NetworkPolicy"]
+        known.policy_ids.difference_update(object_id(known.name, name) for name in policies)
+        known.policy_ids.update(object_id(known.name, name) for name, policy in policies.items() if policy is not None)
+        unread = len(self._anchored_policies(namespace) - known.policy_ids)
+        if not known.policy_ids and not unread:
+            known.policy_table = None
+            return None
+        if known.policy_table is None:
+            known.policy_table = PolicyTable(known.name, partial(self._runners, known.name))
+            return known.policy_table.update(self._objects("Workload", namespace), policies, unread=unread)
+        by_id = self._store.grouped("Workload", object_of)
+        moved = {str(one["metadata"]["name"]): one for of in known.moved for one in by_id.of(of)}
+        return known.policy_table.update({**objects["Workload"], **moved}, policies, unread=unread)
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
         """Returns the nodes that hold a workload's replicas, as far as winners have said."""

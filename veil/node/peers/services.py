@@ -10,8 +10,7 @@ import asyncio
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-
-from msgspec import structs
+from itertools import chain
 
 from veil.access.access import Access
 from veil.access.table import Party
@@ -25,13 +24,13 @@ from veil.node.instances import name_conditions
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
 from veil.node.peers.names import KnownNames
-from veil.node.peers.ranks import early_names
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
+from veil.node.peers.service_table import ServiceTable
 from veil.services.gateway_supervisor import NO_ENTRANCE
-from veil.services.state import DIALS_OUT, Replica, Service, ServiceBackend, Space
+from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
-from veil.store.objects import ObjectStore
+from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import Obj, PeerId, rfc3339
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import KINDS, object_id
@@ -45,7 +44,7 @@ SERVICES = "services/3"
 WHOLE_SERVICES = "services/2"
 """Is answered with all names or none. Nodes of 0.7.0 know only this request."""
 
-NOTHING = PreparedAnswer(None, None).encoded(None)
+NOTHING = PreparedAnswer(None, (), None).encoded(None)
 """The whole answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
@@ -75,8 +74,9 @@ class _Heard:
     shared_digest: bytes = b""
 
     @classmethod
-    def of(cls, answer: ServicesAnswer | PreparedAnswer, ticket: Signed | None) -> "_Heard":
-        return cls(answer.services or (), ticket, encode(answer.policies) if answer.policies is not None else b"")
+    def of(cls, answer: ServicesAnswer, ticket: Signed | None) -> "_Heard":
+        distinct = {one.name: one for one in answer.services or ()}
+        return cls(tuple(distinct.values()), ticket, encode(answer.policies) if answer.policies is not None else b"")
 
 
 class ServiceDirectory:
@@ -106,6 +106,7 @@ class ServiceDirectory:
         self._reachability = reachability
         self._access = access
         self._heard: dict[str, _Heard] = {}
+        self._tables: dict[str, ServiceTable] = {}
         self._tries: dict[str, int] = {}
         self._narrowed: dict[str, bytes] = {}
         """The policies of when it was called last."""
@@ -118,11 +119,17 @@ class ServiceDirectory:
         self._viewpoints: dict[str, tuple[bool, bool]] = {}
         """Whether this node was a home node of each namespace, and whether that was silent, when conditions were shown."""
         for kind in NAMED_KINDS:
-            store.subscribe(kind, lambda event: self._due.add(_called(event.object)))
+            store.subscribe(kind, self._stored)
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
         member.mesh.serve(SERVICES, self._serve)
         member.mesh.serve(WHOLE_SERVICES, self._serve_whole)
+
+    def _stored(self, event: WatchEvent) -> None:
+        namespace, name = _called(event.object)
+        self._due.add((namespace, name))
+        if event.object["kind"] == "Workload" and namespace in self._tables and not event.is_of_status:
+            self._tables[namespace].note_written(name)
 
     @property
     def waits(self) -> bool:
@@ -144,10 +151,9 @@ class ServiceDirectory:
         self._heard = {name: heard for name, heard in self._heard.items() if name in names}
         self._tries = {name: self._tries.get(name, 0) + 1 for name in names}
         await asyncio.gather(*map(self._ask, names))
-        services = [self._opened(service, entered) for name in names for service in self._services(name)]
-        peers = sorted(
-            {PeerId(one.peer) for service in services for of in service.workloads for one in of.ready} - {self._identity.peer_id}
-        )
+        self._follow(names, entered)
+        services = tuple(chain.from_iterable(table.services for table in self._tables.values()))
+        peers = sorted(set(chain.from_iterable(table.peers for table in self._tables.values())) - {self._identity.peer_id})
         addresses = await self._reachability.find(peers)
         await asyncio.to_thread(
             self._carrier.learn,
@@ -165,14 +171,6 @@ class ServiceDirectory:
     def _has_policies(self, namespace: bytes) -> bool:
         rows = self._projection.objects(KINDS["NetworkPolicy"])
         return any(row.object_id[:16] == namespace and not row.deleting for row in rows)
-
-    def _opened(self, service: Service, entered: Mapping[tuple[str, str], Obj]) -> Service:
-        """With the ports of this machine at which clients from outside reach it."""
-        obj = entered.get((service.namespace, service.name))
-        if obj is None:
-            return structs.replace(service, entrance=False, node_ports=())
-        known = [(at, port) for at, port in node_ports_of(obj) if port in service.ports]
-        return structs.replace(service, entrance=obj["spec"]["type"] == "LoadBalancer", node_ports=tuple(known))
 
     def _show(self, entered: Mapping[tuple[str, str], Obj], ports: set[int]) -> None:
         """Tell users whether names lead anywhere, and at which addresses services are reached from outside: this node's, once all
@@ -262,7 +260,8 @@ class ServiceDirectory:
         namespace, before = object_id(name, "")[:16], self._heard.get(name)
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
-            self._heard[name] = _Heard.of(self._names.answer(namespace), self._ticket(namespace, self._identity.peer_id))
+            answer = self._names.answer(namespace)
+            self._heard[name] = _Heard(answer.services, self._ticket(namespace, self._identity.peer_id), answer.policies)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         for home in (home for home in homes if home in alive):
@@ -305,34 +304,24 @@ class ServiceDirectory:
         shared = patched(before.shared if before else b"", answer.patch)
         return replace(_Heard.of(decode(shared, ServicesAnswer), answer.ticket), shared=shared, shared_digest=answer.patch.digest)
 
-    def _services(self, name: str) -> list[Service]:
-        """What was heard; before that, what was known when the node ended."""
+    def _follow(self, names: list[str], entered: Mapping[tuple[str, str], Obj]) -> None:
+        """Keeps a current table for exactly these namespaces."""
+        self._tables = {name: self._tables.get(name) or self._new_table(name) for name in names}
+        entrances: dict[str, dict[str, Obj]] = {name: {} for name in names}
+        for (name, service), obj in entered.items():
+            entrances[name][service] = obj
+        for name, table in self._tables.items():
+            if name in self._heard:
+                table.follow(self._heard[name].services)
+            table.open(entrances[name])
+
+    def _new_table(self, name: str) -> ServiceTable:
         assert self._carrier is not None
-        if (heard := self._heard.get(name)) is None:
-            return [service for service in self._carrier.services if service.namespace == name]
-        behind = ((one.name, of.name) for one in heard.services for of in one.workloads)
-        ranks = early_names(behind, lambda workload: (self._store.find("Workload", name, workload) or {}).get("spec") or {})
-        return [
-            Service(
-                namespace=name,
-                name=one.name,
-                ports=one.ports,
-                udp_ports=one.udp_ports,
-                called=tuple((port.name, port.protocol, port.port) for port in one.named),
-                workloads=tuple(
-                    ServiceBackend(
-                        name=of.name,
-                        object_id=object_id(name, of.name),
-                        targets=of.targets,
-                        udp_targets=of.udp_targets,
-                        ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in of.ready),
-                        ranks=ranks[one.name, of.name],
-                    )
-                    for of in one.workloads
-                ),
-            )
-            for one in heard.services
-        ]
+        return ServiceTable(
+            name,
+            lambda workload: (self._store.find("Workload", name, workload) or {}).get("spec") or {},
+            (service for service in self._carrier.services if service.namespace == name),
+        )
 
     def _space(self, name: str) -> Space:
         assert self._carrier is not None

@@ -14,7 +14,7 @@ from msgspec import Meta
 from veil.types import Digest
 from veil.wire.codec import Message, canonical, encode
 from veil.wire.names import LABEL, Label
-from veil.wire.network_policies import NamespacePolicies, Protocol
+from veil.wire.network_policies import EncodedPolicies, NamespacePolicies, Protocol
 from veil.wire.network_policies import Port as Port
 from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Name
 from veil.wire.peers.patches import Patch
@@ -160,15 +160,19 @@ class ServiceOpen(Message, frozen=True, tag="veil/service-open.2"):
 class PreparedAnswer:
     """Holds a ServicesAnswer up to its ticket, which alone differs between askers, as canonical bytes and their running hash.
 
-    ``services`` has each service with its own canonical bytes; None for an answer without services.
+    ``encoded`` has the canonical bytes of each of the ``services``, which are None for an answer without services.
     """
 
-    def __init__(self, services: Collection[tuple[NamedService, bytes]] | None, policies: NamespacePolicies | None) -> None:
-        self.services = None if services is None else tuple(service for service, _ in services)
-        self.policies = policies
+    def __init__(
+        self, services: Collection[NamedService] | None, encoded: Collection[bytes], policies: EncodedPolicies | None
+    ) -> None:
+        self.services = tuple(services or ())
+        policy_pieces = _policy_pieces(policies)
+        self.policies = b"" if policies is None else b"".join(policy_pieces)
+        """NamespacePolicies; empty for none."""
         parts = [_array_head(len(ServicesAnswer.__struct_fields__) + 1), canonical(ServicesAnswer.__struct_config__.tag)]
-        parts += [canonical(None)] if services is None else [_array_head(len(services)), *(data for _, data in services)]
-        parts += _policy_pieces(policies)
+        parts += [canonical(None)] if services is None else [_array_head(len(services)), *encoded]
+        parts += policy_pieces
         self._head = b"".join(parts)
         self._hash = hashlib.sha256(self._head)
         self.shared_pieces = (*parts, canonical(None) + canonical(b""))
@@ -198,13 +202,13 @@ def _padding(before_bytes: int) -> bytes:
     return canonical(bytes(PADDED_BYTES + -least % PADDED_BYTES))
 
 
-def _policy_pieces(policies: NamespacePolicies | None) -> list[bytes]:
+def _policy_pieces(policies: EncodedPolicies | None) -> list[bytes]:
     """Returns the canonical bytes of ``policies``, with a piece for each workload and each policy."""
     if policies is None:
         return [canonical(None)]
-    pieces = [_array_head(len(policies.__struct_fields__) + 1), canonical(policies.__struct_config__.tag)]
-    for items in (policies.workloads, policies.policies):
-        pieces += [_array_head(len(items)), *map(encode, items)]
+    pieces = [_array_head(len(NamespacePolicies.__struct_fields__) + 1), canonical(NamespacePolicies.__struct_config__.tag)]
+    for items in policies:
+        pieces += [_array_head(len(items)), *items]
     return pieces
 
 

@@ -17,7 +17,7 @@ from veil.client.kinds import DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, R
 from veil.errors import InvalidInput
 from veil.node.instances.events import InstanceEvents
 from veil.objects import revisions
-from veil.services.addresses import assign
+from veil.services.addresses import usual
 from veil.types import SystemClock
 
 
@@ -114,7 +114,7 @@ def test_what_containers_have_without_saying_so_is_shown() -> None:
 def test_a_service_has_the_address_that_its_node_gives_it() -> None:
     metadata = {"name": "db", "namespace": "shop"}
     shown = with_defaults({"kind": "Service", "metadata": metadata, "spec": {}})
-    assert shown["spec"] == {"clusterIP": assign(["shop/db"], {})["shop/db"]}
+    assert shown["spec"] == {"clusterIP": usual("shop/db")}
     headless = {"kind": "Service", "metadata": metadata, "spec": {"clusterIP": "None"}}
     assert with_defaults(headless) == headless
 

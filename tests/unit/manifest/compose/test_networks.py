@@ -2,9 +2,9 @@
 
 import pytest
 
+from tests.doubles.policies import read_policies
 from veil.cli.objects.convert import printed
 from veil.manifest.compose.convert import convert
-from veil.manifest.network.network_policies import read_policies
 from veil.manifest.validation.validate import read
 from veil.services.policies import SOMEWHERE, ConnectionSource, Policies, passes
 from veil.types import Obj, PeerId

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.policies import read_policies
 from tests.seeds import SEED
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of
-from veil.manifest.network.network_policies import read_policies
 from veil.manifest.validation.validate import default, read
 from veil.objects.canonical import Admitted
 from veil.services.policies import SOMEWHERE, ConnectionSource, Policies, passes, resolves

@@ -114,16 +114,23 @@ def relabel(scene: Scene, dice: Random) -> None:
     match dice.randrange(4):
         case 0 | 1:
             template = TEMPLATE | {"hostNetwork": dice.random() < 0.2}
-            scene.world.store.put({"kind": "Workload", "metadata": metadata, "spec": {"template": template}})
+            group = {"replicas": dice.randint(1, 3), "together": dice.random() < 0.5}
+            scene.world.store.put({"kind": "Workload", "metadata": metadata, "spec": {"template": template} | group})
         case 2:
-            scene.put("Service", name, SELECTING | {"selector": labels})
+            scene.put("Service", name, SELECTING | {"selector": labels, "type": dice.choice(["ClusterIP", "LoadBalancer"])})
         case 3:
             scene.world.store.delete(dice.choice(["Service", "Workload"]), "default", name)
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh_node(asking: Asking, seed: int) -> None:
+async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh_node(
+    asking: Asking, seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("veil.node.peers.ranks.EARLY_NAMES_MAX", 4)
+    monkeypatch.setattr("veil.node.peers.services.OPENED_S", -1.0)  # a fresh node would wait for its ports
     dice, scene, world = Random(SEED + seed), asking.scene, asking.scene.world
+    assert scene.home._carrier is not None
+    scene.home._carrier.tell([WEB])
     for step in range(50):
         relabel(scene, dice)
         await change(scene, dice)
@@ -133,7 +140,14 @@ async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh
             world.store.resource_version,
             scene.site(world.identity, world.mesh, f"{step}", world.store, world.reports),
         )
+        assert fresh._carrier is not None
+        fresh._carrier.tell([WEB])
         await fresh.sync()
+        kept, rebuilt = scene.state("home"), scene.state(f"{step}")
+        assert (kept.services, kept.spaces) == (rebuilt.services, rebuilt.spaces), f"seed {SEED + seed}"
+        assert dict(scene.home._tables["default"].peers) == dict(fresh._tables["default"].peers)
+        assert kept.addresses.keys() >= rebuilt.addresses.keys()
+        assert {name.split("/")[1] for name in kept.addresses} == {one.name for one in kept.services}
         assert scene.home._names.answer(SPACE).encoded(None) == fresh._names.answer(SPACE).encoded(None), f"seed {SEED + seed}"
         assert world.store.resource_version == version, f"seed {SEED + seed}: a condition was outdated"
 

@@ -6,7 +6,7 @@ from ipaddress import IPv4Address
 import pytest
 from msgspec import structs
 
-from veil.services.addresses import POOL, assign
+from veil.services.addresses import POOL, AddressBook
 from veil.services.carrier.lookups import HostPort, Lookups, ReplicaPort
 from veil.services.carrier.outgoing import in_order
 from veil.services.policies import ConnectionSource
@@ -126,10 +126,13 @@ def test_who_failed_comes_last_for_a_while() -> None:
 def test_addresses_stay_and_are_nobody_elses() -> None:
     """A thousand of 131,070: some want the same one."""
     names = [f"team-a/{number}" for number in range(1000)]
-    first = assign(names, {})
+    book = AddressBook({})
+    book.update(names)
+    first = book.addresses
     assert len(set(first.values())) == 1000
     assert all(IPv4Address(address) in POOL for address in first.values())
     shuffled = random.Random(1).sample(names, 500)
-    later = assign([*shuffled, "team-b/new"], first)
+    book.update([*shuffled, "team-b/new"], {*names} - {*shuffled})
+    later = book.addresses
     assert {name: later[name] for name in shuffled} == {name: first[name] for name in shuffled}
     assert len(later) == 501

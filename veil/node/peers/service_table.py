@@ -1,0 +1,123 @@
+"""Turns a home node's answer about one namespace into the services that the carrier is told, one changed name at a time. Pure."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from msgspec import structs
+
+from veil.manifest.network.label_index import LabelIndex
+from veil.manifest.network.services import node_ports_of
+from veil.manifest.network.sorted_table import SortedTable
+from veil.node.peers.ranks import early_names, ranks_of
+from veil.services.differences import differences
+from veil.services.state import Replica, Service, ServiceBackend
+from veil.types import LABEL_WORKLOAD, Obj, PeerId
+from veil.wire.objects import object_id
+from veil.wire.peers.services import NamedService
+
+
+class ServiceTable:
+    """Holds the services of one namespace. Until the first answer, these are the ``remembered`` ones of the node's last run.
+
+    ``spec_of`` returns the spec of a Workload by its name, and an empty one if there is none.
+    """
+
+    def __init__(self, namespace: str, spec_of: Callable[[str], Obj], remembered: Iterable[Service]) -> None:
+        self.peers = Counter[PeerId]()
+        """How often the services lead to each node."""
+        self._namespace = namespace
+        self._spec_of = spec_of
+        self._services = SortedTable[Service]()
+        self._answer: Sequence[NamedService] = ()
+        self._named: dict[str, NamedService] = {}
+        self._leading = LabelIndex()
+        """The names, by the workloads that they lead to."""
+        self._ranked: set[str] = set()
+        """The names that lead to a workload with ranks. They share one limit, so a change of one can concern the others."""
+        self._ranks: dict[tuple[str, str], int] = {}
+        self._due: set[str] = set()
+        for service in remembered:
+            self._put(service.name, service)
+            self._due.add(service.name)
+        self._entered = set(self._due)
+        """The names that may have an entrance."""
+
+    @property
+    def services(self) -> Sequence[Service]:
+        """The services, sorted by name."""
+        return self._services.values
+
+    def note_written(self, workload: str) -> None:
+        """Has the next :meth:`follow` read the workload's spec again."""
+        self._due.update(self._leading.of((LABEL_WORKLOAD, workload)))
+
+    def follow(self, answer: Sequence[NamedService]) -> None:
+        """Accepts the newest answer, which has no name twice. Call :meth:`open` afterwards."""
+        for name, one in differences(self._answer, answer, lambda one: one.name).items():
+            self._due.add(name)
+            self._leading.put(name, [(LABEL_WORKLOAD, of.name) for of in one.workloads] if one else [])
+            if one is None:
+                del self._named[name]
+            else:
+                self._named[name] = one
+        self._answer = answer
+        self._share_ranks()
+        for name in self._due:
+            self._put(name, self._service(self._named[name]) if name in self._named else None)
+        self._due.clear()
+
+    def open(self, entered: Mapping[str, Obj]) -> None:
+        """Gives exactly these Services, by name, the ports of this machine at which clients from outside reach them."""
+        self._entered.update(entered)
+        for name in self._entered:
+            if (service := self._services.get(name)) is not None:
+                self._services.put(name, _opened(service, entered.get(name)))
+        self._entered = set(entered)
+
+    def _share_ranks(self) -> None:
+        due = (self._named[name] for name in self._due if name in self._named)
+        ranked = {one.name for one in due if any(ranks_of(self._spec_of(of.name)) for of in one.workloads)}
+        if ranked or not self._ranked.isdisjoint(self._due):
+            ranked |= self._ranked - self._due
+            ranks = early_names(((name, of.name) for name in sorted(ranked) for of in self._named[name].workloads), self._spec_of)
+            self._due.update(name for (name, _), _ in ranks.items() ^ self._ranks.items())
+            self._ranked, self._ranks = ranked, ranks
+
+    def _put(self, name: str, service: Service | None) -> None:
+        self.peers.update(_peers_of(service))
+        for peer in _peers_of(self._services.get(name)):
+            self.peers[peer] -= 1
+            if not self.peers[peer]:
+                del self.peers[peer]
+        self._services.put(name, service)
+
+    def _service(self, one: NamedService) -> Service:
+        return Service(
+            namespace=self._namespace,
+            name=one.name,
+            ports=one.ports,
+            udp_ports=one.udp_ports,
+            called=tuple((port.name, port.protocol, port.port) for port in one.named),
+            workloads=tuple(
+                ServiceBackend(
+                    name=of.name,
+                    object_id=object_id(self._namespace, of.name),
+                    targets=of.targets,
+                    udp_targets=of.udp_targets,
+                    ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in of.ready),
+                    ranks=self._ranks.get((one.name, of.name), 0),
+                )
+                for of in one.workloads
+            ),
+        )
+
+
+def _peers_of(service: Service | None) -> list[PeerId]:
+    return [PeerId(one.peer) for of in service.workloads for one in of.ready] if service else []
+
+
+def _opened(service: Service, entered: Obj | None) -> Service:
+    if entered is None:
+        return structs.replace(service, entrance=False, node_ports=())
+    known = [(at, port) for at, port in node_ports_of(entered) if port in service.ports]
+    return structs.replace(service, entrance=entered["spec"]["type"] == "LoadBalancer", node_ports=tuple(known))
