@@ -19,10 +19,12 @@ from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
-from veil.rollout.instance import new_instance, settles_s
+from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
 from veil.rollout.lives import changed, heard
 from veil.rollout.names import instance_name
+from veil.rollout.state import TERMINATING
 from veil.rollout.status import withheld_status, workload_status
+from veil.rollout.surplus import surplus_of
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
@@ -181,6 +183,7 @@ class InstanceReports:
         renewals to be heard in."""
         now_s, known = self._clock.monotonic_s(), {}
         unshown = {(of, one) for of, said in self._said.items() for one in said}
+        unplaced: set[ObjectId] = set()
         for obj in self._store.list("Instance"):
             of, key = object_of(obj), _key(obj)
             known[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
@@ -194,10 +197,25 @@ class InstanceReports:
             elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}):
                 lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
                 self._show(obj, of, lost, None)
+            elif silent_s > self._silent_s and "placement" not in obj.get("status", {}) and hears(of):
+                unplaced.add(of)
+        for of in unplaced:
+            self._drop_surplus(of)
         for of, one in unshown:
             self._note(of, one, None)
         self._heard_s = known
         self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
+
+    def _drop_surplus(self, of: ObjectId) -> None:
+        """Drops the replicas without a node in whose stead higher numbers run. The controller removes them without a report."""
+        found = self._workload(of)
+        if found is None or (workload := self._store.find("Workload", found[1].namespace, found[1].name)) is None:
+            return
+        desired, there = desired_of(workload), map(observed_of, instances_of(self._store, of))
+        alive = [one for one in there if one.generation == desired.generation and one.phase != TERMINATING]
+        for one in surplus_of(desired, alive):
+            if not one.is_placed and one.replica < desired.replicas:
+                self.gone(of, Generation(one.generation), one.replica)
 
     def _workload(self, of: ObjectId) -> tuple[ObjectRow, Envelope] | None:
         row = self._projection.object(KINDS["Workload"], of)

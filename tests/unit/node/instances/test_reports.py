@@ -242,6 +242,18 @@ async def test_a_replica_that_nobody_asks_for_or_speaks_of_is_forgotten(world: W
     assert instances(world) == ["hello-1-0"], "the other one is asked for: it is being placed anew"
 
 
+@pytest.mark.parametrize(("running", "shown"), [((1, 2), (1, 2)), ((2,), (0, 2))])
+async def test_a_home_node_forgets_a_lost_replica_once_higher_numbers_fill_the_count(
+    world: World, running: tuple[int, ...], shown: tuple[int, ...]
+) -> None:
+    world.reports.report(HELLO, FIRST, 0, InstanceStatus(phase="Pending", reason="NodeLost"), None)
+    await asyncio.sleep(SILENT_S + 1)
+    for replica in running:
+        world.reports.report(HELLO, FIRST, replica, RUNNING, bound(world.other.peer_id))
+    world.reports.drop_unheard(no, yes)
+    assert instances(world) == [f"hello-1-{replica}" for replica in shown]
+
+
 async def test_a_home_node_does_not_call_running_what_was_silent_for_a_lease(world: World) -> None:
     world.reports.report(HELLO, FIRST, 0, RUNNING, bound(world.other.peer_id))
     world.reports.report(HELLO, FIRST, 1, InstanceStatus(phase="Pending", reason="NoNodeFits"), None)
