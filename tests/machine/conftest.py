@@ -1,0 +1,65 @@
+"""All tests share one guest, and leave it running. The report of a failed one has the end of the guest's journal."""
+
+import tempfile
+from collections.abc import Generator, Iterator
+from contextlib import ExitStack, nullcontext
+from pathlib import Path
+
+import pytest
+
+from tests.machine.guest import PATIENCE_S, lay_cable, processor
+from tests.machine.member import Member, soon
+from tests.machine.pads import made_on_the_host
+from tests.machine.programs import DIARY, ready
+from veil.dev.down import down
+from veil.dev.steps import Steps
+
+VERSIONS = "uname -r; python3 -V; dpkg-query -W base-files systemd apparmor containerd runc"
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    item.add_marker(pytest.mark.timeout(3 * PATIENCE_S))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and (member := item.funcargs.get("booted")) is not None:
+        report.sections.append(("the guest's journal", member.guest.attempt("journalctl --no-pager -n 80").stdout))
+    return report
+
+
+@pytest.fixture(scope="session")
+def booted() -> Iterator[Member]:
+    """The guest runs beside a cluster."""
+    lay_cable()
+    with ExitStack() as stack:
+        member, steps = Member(Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-machine-")))), Steps()
+        stack.callback(down, member.layout, steps)
+        stack.callback(member.guest.cut_power)
+        member.found_cluster()
+        with steps.step(f"guest booted with {processor()[1]}"):
+            member.guest.make_disks()
+            member.guest.boot()
+        steps.note(" ".join(member.guest.run(VERSIONS).split()))
+        yield member
+
+
+@pytest.fixture(scope="session")
+def joined(booted: Member) -> Iterator[Member]:
+    """Its operator has done what the manual says, and no more."""
+    with Steps().step("guest joined"):
+        booted.join()
+    with nullcontext() if "kvm" in processor() else made_on_the_host(booted.guest):
+        yield booted
+
+
+@pytest.fixture(scope="session")
+def member(joined: Member) -> Member:
+    """It accepts strangers, and runs a stranger's diary."""
+    if not joined.guest.has_user_namespaces:
+        joined.guest.run("sed -i 's/^VEIL_STRANGERS_AS_ROOT=no/VEIL_STRANGERS_AS_ROOT=yes/' $VEIL_DIR/node.env")
+        joined.restart()
+    joined.stranger.apply(*DIARY)
+    soon(lambda: ready(joined.stranger, "diary"), "the diary runs")
+    return joined
