@@ -361,6 +361,13 @@ class NodeSettings:
         value.one_of("no", "yes"),
         "no",
     )
+    strangers_as_root: str = _setting(
+        "VEIL_STRANGERS_AS_ROOT",
+        "where containerd cannot give user namespaces (before Linux 6.3), root in a container is this machine's root. no: "
+        "accept only this operator's workloads there; yes: those of other organisations too; empty: as yes, with a warning",
+        value.one_of("no", "yes"),
+        "",
+    )
     nfs_mounts: tuple[tuple[str, Path], ...] = _setting(
         "VEIL_NFS_MOUNTS",
         "directories of NFS servers that this machine has mounted, for this operator's own namespaces: "

@@ -81,8 +81,8 @@ def api_of(node: NodeRecord) -> ApiClient:
 OWN_CONDITION = "ChainSynced"
 """Written by the node about itself, with all its others at once. A Node object without it says what others see alone."""
 
-MEANT = {("Eligible", "Cordoned")}
-"""Conditions that somebody wants unmet: the node takes replicas again when they say so."""
+MEANT = {("Eligible", "Cordoned"), ("LimitsEnforced", "LimitMissing")}
+"""A node is ready without these conditions: its operator wants the first unmet, and waiting does not mend the second."""
 
 
 async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection[str] = ()) -> None:

@@ -10,11 +10,11 @@ from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
-from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes
+from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes, only_own_kernels
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
-from veil.runtime.containerd.isolation.limits import SharedLimits, limit_together
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.registries import Registries
+from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
 from veil.runtime.ports import Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.services.policies import FREE
@@ -24,6 +24,8 @@ from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
 """Of the machine's, to all containers: the node takes nothing new from 90 % on (:mod:`veil.agent.machine.pressure`)."""
+
+KERNEL_SETTINGS = Path("/proc/sys/kernel")
 
 MEMORY_LEAST_BYTES = 64 << 20
 
@@ -82,6 +84,7 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
         confinement=Confinement(
             shared_limits=_together(settings),
             user_namespaces=for_containers,
+            own_profile=for_containers,
             classes=classes.offered,
             own_machines=for_containers,
         ),
@@ -90,11 +93,23 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
     )
 
 
-async def leave_room(settings: NodeSettings, runtime: Runtime, own_bytes: int, promised_milli: int) -> None:
-    """Lets all containers together have what the node does not use itself, and as much weight as was promised to them."""
-    if isinstance(runtime, ContainerdRuntime):
-        await asyncio.to_thread(limit_together, settings.cgroup_parent, _together(settings, own_bytes))
-        runtime.weight.set(weight_of(promised_milli, measure_machine(settings.directory).cpu_milli))
+def refuses_strangers(settings: NodeSettings, runtime: Runtime) -> bool:
+    """True if root in another organisation's container would be this machine's root, and the operator does not allow that."""
+    if settings.strangers_as_root != "no" or not isinstance(runtime, ContainerdRuntime):
+        return False
+    return not runtime.has_user_namespaces and not only_own_kernels(settings.runtimes, settings.runtime_least)
+
+
+async def leave_room(settings: NodeSettings, runtime: ContainerdRuntime, own_bytes: int, promised_milli: int) -> list[str]:
+    """Lets all containers together have what the node does not use itself, and as much weight as was promised to them.
+
+    Returns the names of the limits that the kernel does not hold afterwards.
+    """
+    limits = _together(settings, own_bytes)
+    await asyncio.to_thread(set_limits, settings.cgroup_parent, limits)
+    missing = await asyncio.to_thread(missing_limits, settings.cgroup_parent, limits)
+    has_weight = runtime.weight.set(weight_of(promised_milli, measure_machine(settings.directory).cpu_milli))
+    return missing if has_weight else [*missing, "CPU weight"]
 
 
 def weight_of(promised_milli: int, machine_milli: int) -> int:
@@ -106,17 +121,18 @@ def weight_of(promised_milli: int, machine_milli: int) -> int:
     return min(100, max(WEIGHT_LEAST_PERCENT, 100 * promised_milli // machine_milli))
 
 
-def _together(settings: NodeSettings, own_bytes: int = 0) -> SharedLimits:
+def _together(settings: NodeSettings, own_bytes: int = 0) -> CgroupLimits:
     """The part of the machine that is offered, and of its process ids as many as leave some to everything else.
 
+    A container that asks for nothing has no limit of its own, and a hundred small ones can fill the machine's process ids.
     An owner who gives a part of the processors wants to have the others. The nodes of a development cluster are one person's.
     """
     machine = measure_machine(settings.directory)
     given = part_of(machine, settings.capacity_share, most_given(settings))
     memory_bytes = given.memory_bytes - SYSTEM_RESERVE.memory_bytes - own_bytes
-    pids = int(Path("/proc/sys/kernel/pid_max").read_text()) * PIDS_GIVEN_PERCENT // 100
+    pids = min(int((KERNEL_SETTINGS / name).read_text()) for name in ("pid_max", "threads-max")) * PIDS_GIVEN_PERCENT // 100
     cpu_milli = given.cpu_milli if given.cpu_milli < machine.cpu_milli and settings.preset != "dev" else 0
-    return SharedLimits(
+    return CgroupLimits(
         memory_bytes=max(memory_bytes, MEMORY_LEAST_BYTES), pids=int(pids * settings.capacity_share), cpu_milli=cpu_milli
     )
 

@@ -9,6 +9,7 @@ import os
 import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import dropwhile
 from pathlib import Path
 
 from veil.errors import ConfigInvalid
@@ -65,6 +66,16 @@ def offered_classes(named: Iterable[tuple[str, str]], least: str, launchers: Pat
     return classes[names.index(least) if least else 0 :]
 
 
+def only_own_kernels(named: Iterable[tuple[str, str]], least: str) -> bool:
+    """True if every container has a kernel of its own, by the settings VEIL_RUNTIMES and VEIL_RUNTIME_LEAST."""
+    offered = [runs for _, runs in dropwhile(lambda one: least not in ("", one[0]), named)]
+    return bool(offered) and all(map(_has_own_kernel, offered))
+
+
+def _has_own_kernel(runs: str) -> bool:
+    return _RUNSC in Path(runs).name if runs.startswith("/") else runs not in ("", RUNC_SHIM)
+
+
 def _class_of(name: str, runs: str, launchers: Path) -> RuntimeClass:
     """``runs``: empty for runc, a program's path, or the name of a shim."""
     if runs in ("", RUNC_SHIM):
@@ -77,7 +88,7 @@ def _class_of(name: str, runs: str, launchers: Path) -> RuntimeClass:
         raise ConfigInvalid(
             f"VEIL_RUNTIMES: the program {runs} is not installed", hint="install it, or remove it from VEIL_RUNTIMES"
         )
-    if _RUNSC not in program.name:
+    if not _has_own_kernel(runs):
         return RuntimeClass(name=name, program=runs)
     launcher = _launcher(program, launchers / name)
     return RuntimeClass(name=name, program=str(launcher), overhead_bytes=GVISOR_OVERHEAD_BYTES, own_kernel=True, is_gvisor=True)

@@ -18,8 +18,8 @@ from msgspec import structs
 
 from veil.child import environment
 from veil.errors import ContainerFailed
+from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, move_into, set_limits
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
-from veil.runtime.machine.leftovers import cgroup_roots
 from veil.services import proxy
 from veil.services.addresses import assign
 from veil.services.policies import Policies, policies_of
@@ -50,8 +50,8 @@ PERIOD_S = 2.0
 
 END_S = 10.0
 
-LIMITS = {"memory.max": 512 << 20, "memory.limit_in_bytes": 512 << 20, "pids.max": 256}
-"""The process has these limits, in the files of cgroup v2 and v1, because it works for strangers; some 40 MiB are its own."""
+LIMITS = CgroupLimits(memory_bytes=512 << 20, pids=256)
+"""The process has these limits because it works for strangers; some 40 MiB are its own."""
 
 
 class CarrierSupervisor:
@@ -211,7 +211,20 @@ class CarrierSupervisor:
             self.problem = error.message
             return
         self._started = True
-        _move(process, self._cgroup)
+        self._confine(process)
+
+    def keep_limits(self) -> list[str]:
+        """Restores the limits of the process, and returns the names of those that the kernel does not hold. Blocks."""
+        process = read_record(self._record)
+        if process is None or not process.alive() or not missing_limits(self._cgroup, LIMITS, pid=process.pid):
+            return []
+        self._confine(process)
+        missing = missing_limits(self._cgroup, LIMITS, pid=process.pid)
+        return missing if process.alive() else []
+
+    def _confine(self, process: ProcessId) -> None:
+        set_limits(self._cgroup, LIMITS)
+        move_into(self._cgroup, process.pid)
 
     async def close(self) -> None:
         """Ends the process, unless it still has Instances to serve."""
@@ -248,17 +261,3 @@ def _version() -> str:
     """Returns a digest of the code that the process runs: another digest is another process."""
     sources = sorted(Path(__file__).parent.rglob("*.py"))
     return hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
-
-
-def _move(process: ProcessId, cgroup: str) -> None:
-    """Moves the process into a cgroup of its own, in each hierarchy that takes it."""
-    for root in cgroup_roots():
-        place = root / cgroup.lstrip("/")
-        try:
-            place.mkdir(parents=True, exist_ok=True)
-            for name, limit in LIMITS.items():
-                if (place / name).exists():
-                    (place / name).write_text(str(limit))
-            (place / "cgroup.procs").write_text(str(process.pid))
-        except OSError as error:
-            log.info("cgroup %s does not accept the process that serves instances: %s", place, error.strerror)

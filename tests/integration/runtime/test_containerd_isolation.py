@@ -25,12 +25,12 @@ from veil.node.runtimes import daemon_socket, leave_room
 from veil.runtime.containerd import ContainerdRuntime, driver
 from veil.runtime.containerd.driver import Confinement
 from veil.runtime.containerd.isolation import user_namespace_trial
-from veil.runtime.containerd.isolation.limits import SharedLimits, limit_together
 from veil.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.images.oci import sha256
 from veil.runtime.machine import leftovers
+from veil.runtime.machine.cgroups import CgroupLimits, set_limits
 from veil.runtime.machine.mounts import bind, mount_tmpfs, mounts, unmount, unmount_below
 from veil.runtime.machine.netns import make_namespace
 from veil.runtime.machine.userns import FIRST
@@ -170,6 +170,19 @@ async def test_limits_are_the_kernels(runtime: ContainerdRuntime, spec: Containe
     await runtime.stop("jail", grace_s=PATIENCE_S)
     await runtime.start("jail")
     assert limits(private) == wanted
+
+
+async def test_limits_are_read_back(runtime: ContainerdRuntime, spec: ContainerSpec, private: PrivateContainerd) -> None:
+    unlimited = CgroupLimits(memory_bytes=0, pids=0)
+    set_limits(private.cgroup_parent, unlimited)  # for a machine with swap
+    await runtime.create(replace(spec, memory_bytes=64_000_001, cpu_milli=250))
+    assert await runtime.missing_limits() == {}, "the quota comes with the start"
+    await runtime.start("jail")
+    assert await runtime.missing_limits() == {}
+    set_limits(f"{private.cgroup_parent}/jail", unlimited)
+    assert await runtime.missing_limits() == {"jail": ["memory", "processes", "CPU"]}
+    await runtime.update("jail", memory_bytes=96 << 20, cpu_milli=500, pids=33)
+    assert await runtime.missing_limits() == {}
 
 
 LIMITS = {
@@ -369,7 +382,7 @@ async def test_all_containers_together_leave_something_to_the_machine(
     """Those that ask for nothing have no limit of their own."""
     unlimited = {"memory_bytes": 1 << 50, "pids": 1 << 20}
     one = connect_containerd()
-    one._shared_limits = SharedLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
+    one._shared_limits = CgroupLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
     await one.start_driver()
     assert limits(private, "")["cpu"] == "70000"
     try:
@@ -383,7 +396,7 @@ async def test_all_containers_together_leave_something_to_the_machine(
         assert code != 0, "60 MB are over the limit of all"
     finally:
         await one.delete(spec.id)
-        limit_together(private.cgroup_parent, SharedLimits(**unlimited))
+        set_limits(private.cgroup_parent, CgroupLimits(**unlimited))
         assert limits(private, "")["cpu"] in ("-1", "max")
         await one.close()
 
@@ -399,14 +412,14 @@ async def test_what_the_node_and_containerd_use_is_not_left_to_containers(
     assert own.memory_bytes - alone.memory_bytes > 10 << 20, "containerd's"
     before = MACHINE_BYTES - SYSTEM_RESERVE.memory_bytes
     try:
-        await leave_room(settings, runtime, own.memory_bytes, 0)
+        assert await leave_room(settings, runtime, own.memory_bytes, 0) == []
         left = int(limits(private, "")["memory"])
         assert limits(private, "", WEIGHTS)["weight"] in ("256", "25")
         await leave_room(settings, runtime, own.memory_bytes, 1 << 20)
         assert limits(private, "", WEIGHTS)["weight"] in ("1024", "100"), "as much as any other program, of cgroup v1 and v2"
         assert before - own.memory_bytes - (1 << 20) <= left <= before - own.memory_bytes
     finally:
-        limit_together(private.cgroup_parent, SharedLimits(memory_bytes=1 << 50, pids=1 << 20))
+        set_limits(private.cgroup_parent, CgroupLimits(memory_bytes=1 << 50, pids=1 << 20))
 
 
 def mounted(private: PrivateContainerd) -> list[Path]:
@@ -522,7 +535,7 @@ async def test_where_there_are_no_user_namespaces_containers_run_and_the_doctor_
     write_settings(tmp_path, settings)
 
     async def said() -> tuple[Level, str]:
-        (finding,) = await asyncio.to_thread(lambda: list(container_checks.findings(tmp_path)))
+        finding, *_ = await asyncio.to_thread(lambda: list(container_checks.findings(tmp_path)))
         return finding.level, finding.said
 
     for volume, level, words in (
@@ -536,6 +549,7 @@ async def test_where_there_are_no_user_namespaces_containers_run_and_the_doctor_
             await one.import_image(BUSYBOX_IMAGE, archive)
             await started(one, spec)
             assert (os.stat(f"/proc/{(await one.state('jail')).pid}").st_uid == 0) is (level is Level.WARN)
+            assert one.has_user_namespaces is (level is Level.OK)
             found = await said()
             assert (found[0], words in found[1]) == (level, True), found
         finally:

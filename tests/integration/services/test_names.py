@@ -22,13 +22,14 @@ from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.runtime.daemon import cgroup_of
+from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
 from veil.runtime.machine.detached import read_record
 from veil.runtime.machine.leftovers import remove_cgroups
 from veil.services.addresses import NAMES_PORT
 from veil.services.carrier.process import CurrentLookups
 from veil.services.carrier.resolver import NameResolver
 from veil.services.state import RECORDS, STATE, ServedInstance, StateFile
-from veil.services.supervisor import CarrierSupervisor
+from veil.services.supervisor import LIMITS, CarrierSupervisor
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"
@@ -149,3 +150,12 @@ async def until_answered(end: Wire) -> None:
                 return
             except (OSError, dns.exception.DNSException):
                 await asyncio.sleep(0.05)
+
+
+async def test_the_process_has_its_limits_and_gets_back_what_it_loses(node: Node, tmp_path: Path) -> None:
+    await node.running.sync()
+    cgroup, (pid,) = cgroup_of(tmp_path), node.processes()
+    assert missing_limits(cgroup, LIMITS, pid=pid) == []
+    set_limits(cgroup, CgroupLimits(memory_bytes=0, pids=0))
+    assert missing_limits(cgroup, LIMITS, pid=pid) == ["memory", "processes"]
+    assert node.running.keep_limits() == missing_limits(cgroup, LIMITS, pid=pid) == []

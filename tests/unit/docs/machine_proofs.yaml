@@ -14,6 +14,7 @@ System calls:
   - tests/unit/runtime/containerd/test_spec.py::test_dangerous_calls_are_not_allowed
   - tests/unit/runtime/containerd/test_spec.py::test_families_of_sockets
 AppArmor:
+  - tests/unit/runtime/containerd/isolation/test_apparmor.py::test_the_node_loads_its_own
   - tests/unit/runtime/containerd/isolation/test_apparmor.py::test_containers_get_it
   - tests/unit/runtime/containerd/isolation/test_apparmor.py::test_the_one_that_is_loaded
 "The kernel's settings (`/proc/sys`, `/sys`)":
@@ -33,12 +34,15 @@ Devices:
 Memory:
   - tests/integration/runtime/test_containerd_isolation.py::test_limits_are_the_kernels
   - tests/integration/runtime/test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine
+Swap:
+  - tests/unit/runtime/machine/test_cgroups.py::test_containers_that_run_already_lose_their_swap
 Processor:
   - tests/integration/runtime/test_containerd_isolation.py::test_limits_are_the_kernels
   - tests/unit/runtime/containerd/test_spec.py::test_who_names_no_processor_has_what_others_leave
   - tests/unit/node/test_runtimes.py::test_who_gives_a_part_of_the_processors_keeps_the_others
   - tests/unit/node/test_runtimes.py::test_containers_weigh_what_was_promised_to_them
 Processes:
+  - tests/unit/node/test_runtimes.py::test_containers_leave_threads_to_the_machine
   - tests/integration/runtime/test_containerd_isolation.py::test_a_fork_bomb_stays_inside
   - tests/integration/runtime/test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine
 Disk:

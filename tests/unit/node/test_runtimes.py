@@ -43,3 +43,13 @@ def test_what_the_node_uses_itself_is_not_the_containers(tmp_path: Path) -> None
     assert _together(settings(tmp_path)).memory_bytes <= whole
     given = [_together(settings(tmp_path), own_bytes).memory_bytes for own_bytes in (0, 700 << 20, 1 << 50)]
     assert given == [given[0], given[0] - (700 << 20), MEMORY_LEAST_BYTES]
+
+
+@pytest.mark.parametrize(("pid_max", "threads_max"), [(4194304, 40000), (40000, 500000)])
+def test_containers_leave_threads_to_the_machine(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pid_max: int, threads_max: int
+) -> None:
+    monkeypatch.setattr("veil.node.runtimes.KERNEL_SETTINGS", tmp_path)
+    (tmp_path / "pid_max").write_text(f"{pid_max}\n")
+    (tmp_path / "threads-max").write_text(f"{threads_max}\n")
+    assert _together(settings(tmp_path)).pids == 30000

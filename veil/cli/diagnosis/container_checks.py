@@ -7,18 +7,33 @@ from collections.abc import Iterator
 from itertools import starmap
 from pathlib import Path
 
+from veil.cli.diagnosis.kernels import kernel_advice
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings
 from veil.errors import ConfigInvalid, RuntimeUnavailable
-from veil.runtime.classes import RUNC
+from veil.runtime.classes import RUNC, only_own_kernels
+from veil.runtime.containerd.isolation import apparmor
 from veil.runtime.containerd.isolation.user_namespace_trial import remembered
 from veil.runtime.machine.programs import search_path
 
-TODO = (
-    "see docs/how-to/choose-a-runtime.md for the requirements, then restart the node; a service needs this release's unit file. "
-    "If the machine cannot meet them, run only images that you trust"
-)
+TODO = "see docs/how-to/choose-a-runtime.md for the requirements, then restart the node; a service needs this release's unit file"
 
+_AS_ROOT = "other organisations' containers may run as this machine's root"
+_STRANGERS = {
+    "no": CheckResult(
+        "strangers",
+        Level.OK,
+        "this node accepts only its operator's workloads until it has user namespaces, or VEIL_STRANGERS_AS_ROOT=yes",
+    ),
+    "yes": CheckResult("strangers", Level.OK, f"{_AS_ROOT}, as VEIL_STRANGERS_AS_ROOT allows"),
+    "": CheckResult(
+        "strangers",
+        Level.WARN,
+        _AS_ROOT,
+        "read docs/concepts/your-machine.md, set VEIL_STRANGERS_AS_ROOT to yes or no, and restart the node",
+    ),
+}
+"""What a machine without user namespaces does, by the value of the setting."""
 
 ANSWER_S = 10.0
 
@@ -33,10 +48,30 @@ def findings(directory: Path) -> Iterator[CheckResult]:
         found = asyncio.run(remembered(settings.containerd_socket, settings.containerd_namespace))
     except (ConfigInvalid, RuntimeUnavailable):
         return
+    if found is None:
+        return
     if found:
-        yield CheckResult("containers", Level.WARN, f"root in a container is this machine's root, held back: {found}", TODO)
-    elif found is not None:
+        said = f"root in a container is this machine's root, held back: {found}"
+        yield CheckResult("containers", Level.WARN, said, kernel_advice() or TODO)
+        if not only_own_kernels(settings.runtimes, settings.runtime_least):
+            yield _STRANGERS[settings.strangers_as_root]
+    else:
         yield CheckResult("containers", Level.OK, "root in a container is nobody on this machine")
+    yield _of_apparmor(is_machines_root=bool(found))
+
+
+def _of_apparmor(*, is_machines_root: bool) -> CheckResult:
+    if not apparmor.LOADED.exists():
+        said = "containers start without a profile: this kernel runs no AppArmor"
+        if is_machines_root:
+            return CheckResult("apparmor", Level.WARN, said, "boot a kernel with AppArmor, or one that gives user namespaces")
+        return CheckResult("apparmor", Level.OK, said)
+    profile = apparmor.apparmor_profile(apparmor.LOADED)
+    said = f"containers start with the profile {profile}" if profile else "containers start without a profile"
+    if profile == apparmor.OWN:
+        return CheckResult("apparmor", Level.OK, said)
+    todo = "install the package apparmor, then restart the node; a service needs this release's unit file"
+    return CheckResult("apparmor", Level.WARN, f"{said}: {apparmor.OWN} is not enforced", todo)
 
 
 def _of_class(name: str, runs: str) -> CheckResult:

@@ -55,6 +55,8 @@ ADVICE = {
     "DiskFree": "free disk where containerd keeps images and containers; the node removes unused images from 85 % on",
     "MemoryFree": "set memory limits for containers, or add memory to this machine",
     "PidsFree": "see which container has so many threads (`ps -eLf`), or raise kernel.pid_max",
+    "LimitsEnforced": "remove cgroup_disable= and swapaccount=0 from the kernel's command line, and let the node write to "
+    "/sys/fs/cgroup; restart a container that alone is named; if containers use more memory than the node offers, evict some",
     "GpusReady": "install the libraries of NVIDIA's driver (libnvidia-ml.so.1), as new as its kernel module; see nvidia-smi",
     "NetworkGiven": "these instances run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
     "or have their owners select nodes that do",
@@ -114,7 +116,7 @@ ADVICE_BY_REASON = {
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "KeyHolders", "LimitsKept")
+_DISPENSABLE = (_DIALLED, "KeyHolders", "LimitsKept", "LimitsEnforced")
 """Holds conditions without which a node does its part all the same."""
 
 _IN_CLUSTER = "RoomHeld"

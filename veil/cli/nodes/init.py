@@ -47,6 +47,7 @@ def init(
     values = {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
         "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
+        "VEIL_STRANGERS_AS_ROOT": "no",
         **_settings_in(registry),
         "VEIL_NODE_NAME": name or _machine_name(),
         **({"VEIL_OPERATOR_KEYSTORE": str(keystore)} if keystore else {}),
@@ -62,11 +63,28 @@ def init(
     steps = [
         f"send ether to {fields['account']}: it pays for the node's transactions",
         *(f"in {fields['settings']}, {line}" for line in _wrong(directory)),
+        *_about_strangers(directory),
         f"veil node register --dir {directory}",
         f"have an administrator approve it: veil node approve {fields['peer']}",
         "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
     ]
     click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
+
+
+def _about_strangers(directory: Path) -> list[str]:
+    """Returns the operator's choice, if this kernel will keep other organisations' workloads from the node."""
+    from veil.cli.diagnosis.kernels import kernel_advice
+    from veil.config import load_settings
+
+    if not (advice := kernel_advice()) or _wrong(directory):
+        return []
+    settings = load_settings(directory)
+    if (settings.runtime, settings.strangers_as_root) != ("containerd", "no"):
+        return []
+    return [
+        f"to accept other organisations' workloads, {advice}; or set VEIL_STRANGERS_AS_ROOT=yes, "
+        "and root in their containers is this machine's root (docs/concepts/your-machine.md)"
+    ]
 
 
 def _is_in_a_pod() -> bool:

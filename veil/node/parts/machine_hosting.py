@@ -1,6 +1,7 @@
 """These parts measure the node's own machine, and run Instances on it as containers."""
 
 import asyncio
+import logging
 
 from msgspec import structs
 
@@ -19,6 +20,7 @@ from veil.datasets.images import DatasetImages
 from veil.node.allowed_images import AllowedImages
 from veil.node.conditions import checks
 from veil.node.conditions.health import Condition
+from veil.node.conditions.limits import LimitReadings
 from veil.node.datasets import NodeDatasets, facts_of
 from veil.node.grants import Grants
 from veil.node.image_grants import ImagesGiven
@@ -27,12 +29,23 @@ from veil.node.offers import offers_of
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
-from veil.node.runtimes import daemon_socket, leave_room, make_networks, make_services, most_given, registries_of
+from veil.node.runtimes import (
+    daemon_socket,
+    leave_room,
+    make_networks,
+    make_services,
+    most_given,
+    refuses_strangers,
+    registries_of,
+)
+from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.ports import Runtime
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
 from veil.wire.offers import NodeOffers
 from veil.wire.site_rules import SiteRefusal
+
+log = logging.getLogger(__name__)
 
 
 class MachineHosting:
@@ -43,8 +56,7 @@ class MachineHosting:
         self._base, self._runtime = base, runtime
         self._pressures, self._gpus = pressure.Pressures(runtime, base.clock), gpus.Gpus(runtime)
         self._own_use = own_use.OwnUse(daemon_socket(settings))
-        self._left_room = (0, 0)
-        """What containers were last told to leave to the node, and what had been promised to them."""
+        self._limits, self._owns = LimitReadings(), state.viewpoint.owns
         self._claims = DataDirectories(directory / CLAIMS, base.clock)
         consent = Consent(
             network=settings.host_network == "yes",
@@ -93,7 +105,7 @@ class MachineHosting:
         return structs.replace(self._offers, datasets=self._datasets.offers(self._base.chain.cluster))
 
     def accepts(self, workload: ObjectId) -> bool:
-        return True
+        return not refuses_strangers(self._base.settings, self._runtime) or self._owns(workload)
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         return self._grants.has(workload, needs)
@@ -114,6 +126,7 @@ class MachineHosting:
             Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.relaxed(pressures, Pressure.DISK)),
             Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(pressures, Pressure.MEMORY)),
             Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(pressures, Pressure.PIDS)),
+            Condition("LimitsEnforced", "ReadBack", "LimitMissing", lambda: self._limits.verdict),
             Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(self._gpus)),
             Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
             Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
@@ -132,6 +145,8 @@ class MachineHosting:
         ]
 
     async def start(self) -> None:
+        if refuses_strangers(self._base.settings, self._runtime):
+            log.warning("without user namespaces this node accepts only its operator's workloads: see `veil doctor`")
         await self._datasets.sync()  # first: without rules the agent would stop what runs on datasets
         await self.agent.start()
 
@@ -147,6 +162,11 @@ class MachineHosting:
     async def _sync_own_use(self) -> None:
         await self._own_use.sync()
         self.capacity.keep_memory(self._own_use.memory_bytes, INSTANCE_BYTES)
-        if (room := (self._own_use.memory_bytes, self.capacity.promised_cpu_milli)) != self._left_room:
-            await leave_room(self._base.settings, self._runtime, *room)
-            self._left_room = room
+        if isinstance(self._runtime, ContainerdRuntime):
+            await self._keep_limits(self._runtime)
+
+    async def _keep_limits(self, runtime: ContainerdRuntime) -> None:
+        shared = await leave_room(self._base.settings, runtime, self._own_use.memory_bytes, self.capacity.promised_cpu_milli)
+        serving = await asyncio.to_thread(self.services.keep_limits) if self.services is not None else []
+        each = {f"container {id}": names for id, names in (await runtime.missing_limits()).items()}
+        self._limits.note({"all containers together": shared, "the process that serves instances": serving, **each})

@@ -26,15 +26,15 @@ from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, w
 
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
 from veil.loops import kept_up
-from veil.runtime.classes import PLAIN, RuntimeClass
+from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd import events as event_stream
 from veil.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable
 from veil.runtime.containerd.execution import execute
 from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
 from veil.runtime.containerd.images.volume_files import fill, is_new
-from veil.runtime.containerd.isolation.apparmor import with_todays_profile
-from veil.runtime.containerd.isolation.limits import SharedLimits, SharedWeight, files_limit, limit_cpu, limit_together
+from veil.runtime.containerd.isolation.apparmor import load_profile, with_todays_profile
+from veil.runtime.containerd.isolation.limits import SharedWeight, files_limit, limit_cpu
 from veil.runtime.containerd.isolation.proc_files import OwnMachines
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
@@ -48,6 +48,7 @@ from veil.runtime.containerd.records import (
     STDERR,
     STDOUT,
     STOP_SIGNAL,
+    limits_of,
     record_of,
     runtime_of,
     view,
@@ -65,6 +66,7 @@ from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.images.registries import Registries
 from veil.runtime.isolation import cpu_shares
 from veil.runtime.locks import Locks
+from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
 from veil.runtime.machine.netns import set_up_network_of, tcp_socket_of
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, DiskSpace, ExecResult, ExecSession, RuntimeEvent, Stats
 from veil.runtime.ports import Image as NamedImage
@@ -84,10 +86,12 @@ _RETRY_S = 0.05
 class Confinement:
     """How the driver keeps new containers from the machine, beyond what runc does for each."""
 
-    shared_limits: SharedLimits | None = None
+    shared_limits: CgroupLimits | None = None
     """What all containers may use at once; None for no limit."""
     user_namespaces: bool = False
     """True if each gets a user namespace where this machine can give one."""
+    own_profile: bool = False
+    """True if the driver loads Veil's AppArmor profile when it starts."""
     own_machines: bool = False
     """True if each reads its own share as the machine's memory, load and processors."""
     classes: Sequence[RuntimeClass] = ()
@@ -124,6 +128,7 @@ class ContainerdRuntime:
         self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
         self._mounts = socket.parent / "veil-mounts" / namespace
         self._user_namespaces = confinement.user_namespaces
+        self._own_profile = confinement.own_profile
         self._registries = registries or Registries()
         self._socket = socket
         self._namespace = namespace
@@ -151,16 +156,23 @@ class ContainerdRuntime:
             await self._connection.close()
             raise unreachable(self._socket) from None
         if self._shared_limits is not None:
-            await asyncio.to_thread(limit_together, self._cgroup_parent, self._shared_limits)
+            await asyncio.to_thread(set_limits, self._cgroup_parent, self._shared_limits)
         with contextlib.suppress(AlreadyExists):
             await self._call(
                 "namespaces", "Create", namespace=message("containerd.services.namespaces.v1.Namespace")(name=self._namespace)
             )
         self._rlimits = await asyncio.to_thread(files_limit, self._socket)
+        if self._own_profile:
+            await asyncio.to_thread(load_profile)
         if self._user_namespaces:
             self._user_namespaces = await self._try_user_namespaces()
         if self._own is not None:
             self._renewing = asyncio.create_task(kept_up("updating the containers' /proc files", self._own.keep_up))
+
+    @property
+    def has_user_namespaces(self) -> bool:
+        """True if the started driver gives containers user namespaces."""
+        return self._user_namespaces
 
     async def _try_user_namespaces(self) -> bool:
         reason = await why_not(
@@ -304,6 +316,23 @@ class ContainerdRuntime:
                 del limits["cpu"]
             spec["linux"]["resources"] = limits
             await self._update_record("spec", id=id, spec=spec_any(spec))
+
+    async def missing_limits(self) -> dict[str, Sequence[str]]:
+        """Returns the names of the limits that the kernel does not hold, by the id of each running container that lacks one."""
+        answer, tasks = await asyncio.gather(self._call("containers", "List"), self._tasks.list())
+        running = [one for one in answer.containers if view(one, tasks.get(one.id)).state is ContainerState.RUNNING]
+        found = {}
+        for id in await asyncio.to_thread(lambda: [one.id for one in running if self._missing_limits(one)]):
+            async with self._locks[id]:  # it may have been resized or ended meanwhile
+                with contextlib.suppress(NotFound, ContainerFailed):
+                    if missing := await asyncio.to_thread(self._missing_limits, await self._get_record(id)):
+                        await self._running(id)
+                        found[id] = missing
+        return found
+
+    def _missing_limits(self, record: Any) -> Sequence[str]:
+        """Another shim than runc's lays out its cgroups in its own way. Blocks."""
+        return missing_limits(*limits_of(record)) if record.runtime.name == RUNC_SHIM else ()
 
     async def list(self) -> list[Container]:
         answer, tasks = await asyncio.gather(self._call("containers", "List"), self._tasks.list())

@@ -3,6 +3,7 @@
 It also carries what containerd does not remember: where the logs go, when the task was started, how much CPU it may have.
 """
 
+import json
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 from veil.runtime.classes import RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.tasks import Task
+from veil.runtime.machine.cgroups import CgroupLimits
 from veil.runtime.ports import Container, ContainerState
 
 _OWN = "veil.dev/runtime."
@@ -77,3 +79,11 @@ def view(record: Any, task: Task | None) -> Container:
 def _labels(labels: Mapping[str, str]) -> dict[str, str]:
     empty = dict.fromkeys(filter(None, labels.get(EMPTY, "").split(",")), "")
     return empty | {key: value for key, value in labels.items() if not key.startswith(_OWN)}
+
+
+def limits_of(record: Any) -> tuple[str, CgroupLimits]:
+    """Returns a container's cgroup, and the limits that it should have."""
+    linux = json.loads(record.spec.value).get("linux", {})
+    memory_bytes, pids = (linux.get("resources", {}).get(kind, {}).get("limit", 0) for kind in ("memory", "pids"))
+    cpu_milli = int(record.labels.get(CPU_MILLI, "") or 0)
+    return linux.get("cgroupsPath", ""), CgroupLimits(memory_bytes=memory_bytes, pids=pids, cpu_milli=cpu_milli)

@@ -2,6 +2,7 @@
 
 import socket
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -49,3 +50,43 @@ def test_what_runs_each_runtime_class_is_asked_for_its_version(tmp_path: Path) -
     assert gvisor == CheckResult("runtime class gvisor", Level.OK, "runsc version 1")
     assert [one.level for one in (gone, silent_one, kata)] == [Level.FAIL] * 3
     assert "containerd-shim-nowhere-v2 is not there" in kata.said
+
+
+def on_debian_12(directory: Path, monkeypatch: pytest.MonkeyPatch, trial: str, **values: str) -> dict[str, CheckResult]:
+    """Returns the checks by name, after a trial of user namespaces that ended with these words."""
+    monkeypatch.setattr("platform.release", lambda: "6.1.0-40-amd64")
+    monkeypatch.setattr("platform.freedesktop_os_release", lambda: {"ID": "debian", "VERSION_ID": "12"})
+    monkeypatch.setattr(container_checks, "remembered", AsyncMock(return_value=trial))
+    monkeypatch.setattr("veil.runtime.containerd.isolation.apparmor.LOADED", directory / "profiles")
+    write_settings(directory, NEEDED | values)
+    return {one.check: one for one in container_checks.findings(directory)}
+
+
+@pytest.mark.parametrize(
+    ("choice", "level", "words"), [("", Level.WARN, "may run as"), ("yes", Level.OK, "may run as"), ("no", Level.OK, "only its")]
+)
+def test_an_old_kernel_gets_its_package_and_a_decision(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, choice: str, level: Level, words: str
+) -> None:
+    checks = on_debian_12(tmp_path, monkeypatch, "Invalid argument", VEIL_STRANGERS_AS_ROOT=choice)
+    assert "apt install linux-image-6.12-amd64" in checks["containers"].todo
+    assert (checks["strangers"].level, words in checks["strangers"].said) == (level, True)
+
+
+@pytest.mark.parametrize(
+    ("loaded", "trial", "level", "words"),
+    [
+        ("veil-container (enforce)", "", Level.OK, "with the profile veil-container"),
+        ("docker-default (enforce)", "", Level.WARN, "with the profile docker-default"),
+        ("runc (unconfined)", "", Level.WARN, "without a profile"),
+        ("", "", Level.OK, "no AppArmor"),
+        ("", "Invalid argument", Level.WARN, "no AppArmor"),
+    ],
+)
+def test_the_profile_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loaded: str, trial: str, level: Level, words: str
+) -> None:
+    if loaded:
+        (tmp_path / "profiles").write_text(f"{loaded}\n")
+    check = on_debian_12(tmp_path, monkeypatch, trial)["apparmor"]
+    assert (check.level, words in check.said) == (level, True)

@@ -143,3 +143,18 @@ def test_a_limit_in_the_registrys_file_is_not_lost(tmp_path: Path, capsys: pytes
     assert run(["node", "init", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "sent")]) != 0
     assert "sent:4" in capsys.readouterr().err
     assert not (tmp_path / "node").exists()
+
+
+@pytest.mark.parametrize(("kernel", "asks"), [("6.1.0-40-amd64", True), ("6.3.0", False), ("6.12.57+deb12-amd64", False)])
+def test_strangers_as_root_need_the_operators_word(
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    given: tuple[str, str],
+    monkeypatch: pytest.MonkeyPatch,
+    kernel: str,
+    asks: bool,
+) -> None:
+    monkeypatch.setattr("platform.release", lambda: kernel)
+    assert run(["node", "init", "--dir", str(tmp_path), *given]) == 0
+    assert load_settings(tmp_path, {}).strangers_as_root == "no"
+    assert ("VEIL_STRANGERS_AS_ROOT=yes" in capsys.readouterr().err) is asks

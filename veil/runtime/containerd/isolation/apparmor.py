@@ -1,25 +1,57 @@
-"""Chooses the AppArmor profile that containers get: Docker's or containerd's own, where the machine has it."""
+"""Loads Veil's AppArmor profile, and chooses the profile that containers get."""
 
+import logging
+import os
+import shutil
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from veil.runtime.machine.programs import search_path
+
+log = logging.getLogger(__name__)
+
 LOADED = Path("/sys/kernel/security/apparmor/profiles")
 """This file lists one profile a line, with its mode: ``docker-default (enforce)``."""
 
-PROFILES = ("docker-default", "cri-containerd.apparmor.d")
-"""Both keep a container from mounting, from writing to most of /proc and /sys, and from tracing what is outside."""
+OWN = "veil-container"
+SOURCE = Path(__file__).with_name(f"{OWN}.apparmor")
+
+PROFILES = (OWN, "docker-default", "cri-containerd.apparmor.d")
+"""Each keeps a container from mounting, from writing to most of /proc and /sys, and from tracing what is outside."""
+
+LOAD_DEADLINE_S = 60.0
+
+
+def load_profile(loaded: Path = LOADED) -> None:
+    """Loads or replaces Veil's profile where the kernel has AppArmor, and warns if it is missing afterwards. Blocks.
+
+    Under the systemd unit the node lacks the capability for this, and the unit has loaded the profile.
+    """
+    if os.path.exists(loaded) and (problem := _run_parser()) and apparmor_profile(loaded) != OWN:
+        log.warning("the AppArmor profile %s cannot be loaded: %s", OWN, problem)
+
+
+def _run_parser() -> str:
+    """Returns what went wrong; empty for nothing."""
+    if (parser := shutil.which("apparmor_parser", path=search_path())) is None:
+        return "the package apparmor is not installed"
+    try:
+        command = [parser, "--replace", "--skip-cache", str(SOURCE)]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return str(error)
+    return f"exit code {done.returncode}: {done.stderr.strip()}" if done.returncode else ""
 
 
 def apparmor_profile(loaded: Path = LOADED) -> str:
-    """Returns the profile to use; empty where none of PROFILES is loaded, or there is no AppArmor: runc refuses one that the
-    kernel does not know.
-    """
+    """Returns the first of PROFILES that the kernel enforces, or nothing: runc refuses one that the kernel does not know."""
     try:
-        names = {line.partition(" ")[0] for line in loaded.read_text().splitlines()}
+        lines = loaded.read_text().splitlines()
     except OSError:
         return ""
-    return next((name for name in PROFILES if name in names), "")
+    return next((name for name in PROFILES if f"{name} (enforce)" in lines), "")
 
 
 def with_todays_profile(spec: Mapping[str, Any], loaded: Path = LOADED) -> dict[str, Any] | None:

@@ -1,55 +1,21 @@
-"""Sets the limits that runc is not left to choose: for all containers together, for one's CPU, and for its open files."""
+"""Sets the limits that runc is not left to choose: the weight of all containers, one's CPU, and its open files."""
 
-import functools
-import logging
 import resource
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from veil.runtime.isolation import CPU_PERIOD_US, cpu_quota_us, cpu_shares
-from veil.runtime.machine.leftovers import cgroup_roots
+from veil.runtime.machine.cgroups import roots
 from veil.runtime.sockets import listener
-
-log = logging.getLogger(__name__)
-
-_FILES = {
-    "memory": ("memory.max", "memory.limit_in_bytes"),
-    "pids": ("pids.max",),
-    "cpu": ("cpu.max", "cpu.cfs_quota_us"),
-}
-"""Each limit is in one of these files, of cgroup v2 and v1."""
 
 _WEIGHTS = {"cpu.weight": 100, "cpu.shares": 1024}
 """The weight of an ordinary program, by the file that has it in cgroup v2 and v1."""
 
-_NO_QUOTA = {"cpu.max": "max", "cpu.cfs_quota_us": "-1"}
-
-_IN_USE = {"memory.max": "memory.current", "memory.limit_in_bytes": "memory.usage_in_bytes"}
-
-roots = functools.cache(cgroup_roots)
-"""The cgroup hierarchies are looked for once: they stay where they are, and the search costs more with each container."""
-
 FILES_MAX = 1 << 20
 """A container's process may open as many files as containerd's own, up to this. Services of today may have a billion, and
 programs that close all that could be open take minutes for it."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SharedLimits:
-    """What all containers of one node may use together: a limit on the cgroup that they are below.
-
-    A container that asks for nothing has no limit of its own, and a hundred small ones can fill the machine's process ids. This
-    limit leaves the machine to its owner. Node and containerd are not below that cgroup.
-
-    ``cpu_milli`` of 0: all that others leave.
-    """
-
-    memory_bytes: int
-    pids: int
-    cpu_milli: int = 0
 
 
 class SharedWeight:
@@ -68,11 +34,13 @@ class SharedWeight:
         self._percent = 0
         self._starts = 0
 
-    def set(self, percent: int) -> None:
-        """Sets the weight between starts, from 1 to 100 % of an ordinary program's. It is left alone until the first call."""
+    def set(self, percent: int) -> bool:
+        """Sets the weight between starts, from 1 to 100 % of an ordinary program's. It is left alone until the first call.
+
+        True if the kernel holds it afterwards.
+        """
         self._percent = percent
-        if not self._write():
-            log.warning("this machine cannot set the weight of all containers together")
+        return self._write()
 
     @contextmanager
     def starting(self) -> Iterator[None]:
@@ -97,45 +65,13 @@ class SharedWeight:
         for root in roots():
             for file, ordinary in _WEIGHTS.items():
                 if (path := root / self._parent / file).exists():
+                    weight = str(self._wanted * ordinary // 100)
                     try:
-                        path.write_text(str(self._wanted * ordinary // 100))
+                        path.write_text(weight)
+                        return path.read_text().strip() == weight
                     except OSError:
                         return False
-                    return True
         return False
-
-
-def limit_together(parent: str, shared: SharedLimits) -> None:
-    """Set the limits on ``parent`` (an absolute cgroup path), which is made if need be. Blocks.
-
-    What cannot be set is said in the log. A limit below what is in use is not set: it would end containers that run.
-    """
-    quota_us = cpu_quota_us(shared.cpu_milli) if shared.cpu_milli else 0
-    limits = {"memory": shared.memory_bytes, "pids": shared.pids, "cpu": quota_us}
-    for kind, limit in limits.items():
-        try:
-            if not any(_set(root, root / parent.lstrip("/"), kind, limit) for root in roots()):
-                log.warning("this machine cannot limit the %s of all containers together", kind)
-        except OSError as error:
-            log.warning("the %s of all containers together cannot be limited: %s: %s", kind, error.filename, error.strerror)
-
-
-def _set(root: Path, directory: Path, kind: str, limit: int) -> bool:
-    """False where this hierarchy has no such limit."""
-    controllers = root / "cgroup.controllers"
-    if controllers.exists() and kind in controllers.read_text().split():
-        (root / "cgroup.subtree_control").write_text(f"+{kind}")
-    directory.mkdir(exist_ok=True)
-    file = next((file for file in _FILES[kind] if (directory / file).exists()), "")
-    if file in _IN_USE and int((directory / _IN_USE[file]).read_text()) > limit:
-        log.warning("containers use more memory than this node offers: their combined limit stays unchanged")
-    elif file:
-        (directory / file).write_text(_text(file, limit))
-    return bool(file)
-
-
-def _text(file: str, limit: int) -> str:
-    return str(limit) if limit else _NO_QUOTA[file]
 
 
 def limit_cpu(cgroup: str, cpu_milli: int) -> bool:

@@ -1,12 +1,15 @@
 """Which AppArmor profile containers get, by a file as the kernel writes it."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 from veil.runtime.containerd import spec as specification
-from veil.runtime.containerd.isolation.apparmor import apparmor_profile, with_todays_profile
+from veil.runtime.containerd.isolation import apparmor
+from veil.runtime.containerd.isolation.apparmor import OWN, apparmor_profile, with_todays_profile
 from veil.runtime.containerd.spec import User, runtime_spec
+from veil.runtime.isolation import CAPABILITIES
 from veil.runtime.ports import ContainerSpec
 
 OTHERS = "/usr/sbin/ntpd (enforce)\ndocker-default-of-mine (complain)\n"
@@ -16,6 +19,8 @@ OTHERS = "/usr/sbin/ntpd (enforce)\ndocker-default-of-mine (complain)\n"
     ("loaded", "profile"),
     [
         (OTHERS, ""),
+        (f"docker-default (enforce)\n{OWN} (enforce)\n", OWN),
+        (f"docker-default (enforce)\n{OWN} (complain)\n", "docker-default"),
         (f"{OTHERS}docker-default (enforce)\n", "docker-default"),
         (f"cri-containerd.apparmor.d (enforce)\n{OTHERS}", "cri-containerd.apparmor.d"),
     ],
@@ -42,3 +47,42 @@ def test_a_container_that_is_started_again_has_the_one_of_today(tmp_path: Path) 
     loaded.write_text("docker-default (enforce)\n")
     assert with_todays_profile(old, loaded) is None
     assert with_todays_profile({"process": {}}, loaded) == {"process": {"apparmorProfile": "docker-default"}}
+
+
+@pytest.mark.parametrize(
+    ("before", "parser", "after", "warning"),
+    [
+        ("", f'[ "$1" = --replace ] && [ -f "$3" ] && echo "{OWN} (enforce)" >"${{0%/*}}/profiles"', OWN, ""),
+        (f"{OWN} (enforce)\n", "exit 243", OWN, ""),
+        ("docker-default (enforce)\n", "echo denied >&2; exit 243", "docker-default", "exit code 243: denied"),
+        ("", "", "", "the package apparmor is not installed"),
+        (None, "exit 1", "", ""),
+    ],
+    ids=["plain run", "the unit", "an older unit", "no parser", "no AppArmor"],
+)
+def test_the_node_loads_its_own(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+    before: str | None,
+    parser: str,
+    after: str,
+    warning: str,
+) -> None:
+    monkeypatch.setattr(apparmor, "search_path", lambda: str(tmp_path))
+    loaded, program = tmp_path / "profiles", tmp_path / "apparmor_parser"
+    if before is not None:
+        loaded.write_text(before)
+    if parser:
+        program.write_text(f"#!/bin/sh\n{parser}\n")
+        program.chmod(0o755)
+    apparmor.load_profile(loaded)
+    assert apparmor_profile(loaded) == after
+    assert "".join(caplog.messages).partition(": ")[2] == warning
+
+
+def test_the_profile_has_its_name_and_the_capabilities_of_containers() -> None:
+    text = apparmor.SOURCE.read_text()
+    assert f"\nprofile {OWN} " in text
+    (allowed,) = re.findall(r"^ *capability(.*),$", text, re.MULTILINE)
+    assert {f"CAP_{name.upper()}" for name in allowed.split()} == set(CAPABILITIES)

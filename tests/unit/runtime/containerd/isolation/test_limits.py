@@ -51,7 +51,7 @@ def test_what_cannot_be_done_from_here_is_said(hierarchies: Path) -> None:
 def test_containers_weigh_as_a_program_until_the_last_start_ends(hierarchies: Path, file: str, small: str, ordinary: str) -> None:
     path, weight = hierarchies.parent / file, limits.SharedWeight("/veil")
     path.touch()
-    weight.set(50)
+    assert weight.set(50)
     with weight.starting():
         with pytest.raises(TimeoutError), weight.starting():
             raise TimeoutError
@@ -68,9 +68,9 @@ def test_a_weight_that_the_node_has_not_set_is_left_alone(hierarchies: Path) -> 
     assert path.read_text() == "7"
 
 
-def test_a_weight_that_cannot_be_set_is_logged_and_stops_no_start(hierarchies: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_weight_that_cannot_be_set_is_reported_and_stops_no_start(hierarchies: Path) -> None:
     (hierarchies.parent / "cpu.weight").mkdir()
     weight = limits.SharedWeight("/veil")
-    weight.set(25)
+    assert not weight.set(25)
     with weight.starting():
-        assert caplog.messages == ["this machine cannot set the weight of all containers together"]
+        assert not weight.set(50)
