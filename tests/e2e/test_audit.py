@@ -96,7 +96,7 @@ def test_doctor_and_why_speak_of_a_healthy_cluster(cluster: Cluster, placement: 
     for name in NODES:
         done = cluster.veil("doctor", "--dir", cluster.members[name]["directory"], "-o", "json")
         states = {one["check"]: one["state"] for one in json.loads(done.stdout)["checks"]}
-        assert states["FheReady"] == states["ClockRight"] == states["contract"] == "ok"
+        assert states["FheReady"] == states["ClockRight"] == states["contract"] == states["LimitsEnforced"] == "ok"
         assert "fail" not in states.values()
     (said, *_) = json.loads(cluster.veil("why", "wl/audited", "-o", "json").stdout)
     assert said["class"] == "well"
