@@ -69,6 +69,7 @@ async def test_a_container_has_a_kernel_of_its_own(
         inside = await runtime.exec("inside", ["uname", "-r"])
         assert inside.output.decode().strip() != os.uname().release
         assert memory_limit(f"{private.cgroup_parent}/inside") == MEMORY_BYTES + GVISOR_OVERHEAD_BYTES
+        assert await runtime.missing_limits() in ({}, {"inside": ["swap"]}), "only a node takes swap away"
         await runtime.delete("inside")
         assert cgroup_members(private.cgroup_parent) == []
         assert not [point for point, _ in mounts() if "inside" in point.parts]
