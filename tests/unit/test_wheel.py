@@ -45,6 +45,8 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
         assert {f"{inside}/{path}" for path in here} <= names
     assert {"veil/fhe/evaluation/evaluator.txt", "veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-node.service" in names
+    assert f"veil-{__version__}.data/data/share/veil/veil-container.apparmor" in names, "the unit loads it"
+    assert "veil/runtime/containerd/isolation/veil-container.apparmor" in names, "a node without the unit loads it"
 
 
 def test_it_asks_for_nothing_that_only_a_committee_needs(wheel: ZipFile) -> None:
