@@ -4,22 +4,9 @@ Like what is counted (:mod:`veil.metrics`), they are the process's: whoever ends
 """
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
+from veil.ended_round import EndedRound
 from veil.errors import ConfigInvalid
-
-
-class EndedRound(NamedTuple):
-    """A round that ended just now for this node. There is no figure of anybody's in it, and no other member."""
-
-    round: bytes
-    role: str
-    """``coordinator`` or ``member``, of the committee."""
-    took_s: float
-    steps_ms: Mapping[str, int]
-    """From the beginning to the end of each step."""
-    facts: Mapping[str, str | int]
-
 
 _tell: Callable[[EndedRound], None] | None = None
 _close: Callable[[], None] | None = None

@@ -17,8 +17,9 @@ from nacl.public import PublicKey, SealedBox
 from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid, Untrusted
 from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity, parse_peer_id, peer_id_text
-from veil.manifest.parse import Located, load
+from veil.manifest.parse import load
 from veil.manifest.validation.validate import validate
+from veil.manifest.values.located import Located
 from veil.types import ClusterId, Digest, Epoch, PeerId
 from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.nodes import ClassReport, SealingReport

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
     """Returns a valid object without the wishes that the node does not know, and warns of each."""
     from veil.manifest.kubernetes.wishes import without_wishes
-    from veil.manifest.parse import path_text
+    from veil.manifest.values.located import path_text
 
     rest, paths = without_wishes(obj)
     if not paths:

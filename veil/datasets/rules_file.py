@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from veil.datasets.rules import MOUNT_PATH_DEFAULT, Dataset, Permission
 from veil.errors import ConfigInvalid, FieldError, ManifestInvalid
-from veil.manifest.parse import MANIFEST_MAX_BYTES, Located, documents
+from veil.manifest.parse import MANIFEST_MAX_BYTES, documents
+from veil.manifest.values.located import Located
 from veil.signatures.signers import ImageSigner, read_signer
 from veil.wire.datasets import APPROVED_OWNERS_MAX, CONTACT_MAX_BYTES, DATASET_NAME, DATASETS_PER_NODE_MAX
 

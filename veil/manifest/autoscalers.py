@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from veil.errors import InvalidInput
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes import deployments, statefulsets
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 from veil.manifest.values.quantity import parse_bytes, parse_cpu
 from veil.manifest.values.selectors import dig
 from veil.types import Obj

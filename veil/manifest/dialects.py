@@ -11,7 +11,8 @@ from typing import Any
 import yaml
 from yaml.events import ScalarEvent
 
-from veil.manifest.parse import LOADER, Path, documents
+from veil.manifest.parse import LOADER, documents
+from veil.manifest.values.located import Path
 from veil.manifest.values.scalars import WORDS
 
 _NUMBER = re.compile(r"[-+]?(?:0[0-9_]+|0b[01_]+|[0-9][0-9_]*_[0-9_]*)\Z", re.ASCII)

@@ -14,9 +14,9 @@ from veil.manifest import backups
 from veil.manifest.kubernetes import autoscaling, cronjobs, statefulsets
 from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER, as_annotation
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.parse import Path
 from veil.manifest.runtime_class import class_of
 from veil.manifest.values.container_resources import RESERVED_ONLY
+from veil.manifest.values.located import Path
 from veil.manifest.withheld import WITHHELD
 from veil.types import Obj
 

@@ -6,9 +6,7 @@ depth and expansion are bounded, and every field remembers the line that it stan
 """
 
 import json
-import re
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterator
 from typing import Any, NoReturn
 
 import yaml
@@ -24,6 +22,7 @@ from yaml.events import (
 )
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.manifest.values.located import Located, Path, path_text
 from veil.manifest.values.scalars import Unquoted, plain
 
 SUFFIXES = (".yaml", ".yml", ".json")
@@ -35,88 +34,9 @@ DOCUMENTS_MAX = 1000
 DEPTH_MAX = 64
 NODES_MAX = 100_000
 """How many values one file may have, each alias counted as all that it stands for: this stops an alias bomb."""
-KEY_SHOWN_MAX_CHARS = 100
-"""How much of a key a message repeats."""
-
-Path = tuple[str | int, ...]
 
 LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAGS = {f"tag:yaml.org,2002:{name}": name for name in ("null", "bool", "int", "float", "str", "seq", "map")}
-_PLAIN_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*\Z", re.ASCII)
-
-
-def as_is(path: Path) -> Path:
-    """Returns where a path stands in what its author wrote: at the same place."""
-    return path
-
-
-@dataclass(frozen=True, slots=True)
-class Located:
-    """Holds one document: its value, and where each part of it stands. ``lines`` begin at 1."""
-
-    value: Any
-    file: str = ""
-    lines: dict[Path, int] = field(default_factory=dict)
-    typed: dict[Path, str] = field(default_factory=dict)
-    """Numbers, and what may be one, that are written in another way than they are shown."""
-    written_at: Callable[[Path], Path] = as_is
-    """Where its author wrote what is at a path of the value."""
-    fields: Callable[[], dict[str, Any]] | None = None
-    """The schema of what its author wrote, where that is another one than the value's."""
-    message: str = ""
-    """Kubernetes' type of what its author wrote; empty for Veil's own form."""
-
-    def around(self, path: Path) -> dict[str, Any] | None:
-        """Returns the part of :attr:`fields` that should have ``path``, empty where it has no such part; None without fields."""
-        if self.fields is None:
-            return None
-        part = self.fields()
-        for step in self.written_at(path)[:-1]:
-            part = part.get("items", {}) if isinstance(step, int) else part.get("properties", {}).get(step, {})
-        return part
-
-    def line_of(self, path: Path) -> int:
-        """Returns the line of ``path``, or of the nearest thing around it; 0 when lines are not known."""
-        while path and path not in self.lines:
-            path = path[:-1]
-        return self.lines.get(path, 0)
-
-    def listed(self) -> "list[Located]":
-        """Returns the items of a list, as tools write several objects into one; anything else is one object.
-
-        ``kind: List`` has any; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.
-        """
-        whole = self.value if isinstance(self.value, dict) else {}
-        kind, items = str(whole.get("kind", "")), whole.get("items")
-        if not kind.endswith("List") or not isinstance(items, list):
-            return [self]
-        if alike := kind.removesuffix("List"):
-            known = {"apiVersion": whole.get("apiVersion"), "kind": alike}
-            items = [{**known, **item} if isinstance(item, dict) else item for item in items]
-
-        def below(known: dict[Path, Any], index: int) -> dict[Path, Any]:
-            return {path[2:]: found for path, found in known.items() if path[:2] == ("items", index)}
-
-        return [Located(item, self.file, below(self.lines, index), below(self.typed, index)) for index, item in enumerate(items)]
-
-    def error(self, path: Path, message: str) -> FieldError:
-        path = self.written_at(path)
-        return FieldError(path=path_text(path), message=message, file=self.file, line=self.line_of(path))
-
-
-def path_text(path: Path) -> str:
-    """Returns a path as users write it: ``spec.template.containers[0].image``, ``metadata.labels["example.org/x"]``."""
-    text = ""
-    for part in path:
-        if isinstance(part, int):
-            text += f"[{part}]"
-            continue
-        shown = part if len(part) <= KEY_SHOWN_MAX_CHARS else part[:KEY_SHOWN_MAX_CHARS] + "…"
-        if _PLAIN_KEY.match(part):
-            text += f".{shown}" if text else shown
-        else:
-            text += f"[{json.dumps(shown, ensure_ascii=False)}]"
-    return text
 
 
 def load(text: str | bytes, file: str = "") -> list[Located]:
@@ -296,7 +216,7 @@ class _Builder:
 
 
 def _settled(value: Any) -> Any:
-    from veil.manifest.typed_fields import settled  # it reads schemas of forms, which know this module
+    from veil.manifest.typed_fields import settled  # it loads all forms of Kubernetes, which few documents need
 
     return settled(value)
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from typing import TypedDict
 
 from veil.manifest.datasets import datasets_of
-from veil.manifest.parse import Path
 from veil.manifest.values import organisations
+from veil.manifest.values.located import Path
 from veil.types import Obj
 from veil.wire.affinity import LabelTest, NodeAffinity, matches
 from veil.wire.apart import Apart

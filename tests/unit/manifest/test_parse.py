@@ -8,7 +8,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from veil.errors import ManifestInvalid
-from veil.manifest.parse import DEPTH_MAX, DOCUMENTS_MAX, MANIFEST_MAX_BYTES, NODES_MAX, Located, load, path_text
+from veil.manifest.parse import DEPTH_MAX, DOCUMENTS_MAX, MANIFEST_MAX_BYTES, NODES_MAX, load
+from veil.manifest.values.located import Located, path_text
 
 
 def value(text: str) -> Any:

@@ -12,7 +12,7 @@ from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import Problems
 from veil.gitops.build.targets import targeted
 from veil.gitops.build.tree import EntryKind
-from veil.manifest.parse import Located, Path
+from veil.manifest.values.located import Located, Path
 
 SCALED = ("Workload", "Deployment", "StatefulSet")
 """Holds kinds that have a number of replicas."""

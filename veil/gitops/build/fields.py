@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION
+from veil.manifest.values.located import Path
 
 PODS: Mapping[str, str] = {
     "Pod": "spec",

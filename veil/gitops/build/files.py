@@ -4,8 +4,9 @@ from posixpath import join, normpath
 
 from veil.errors import InvalidInput, LimitExceeded, NotFound
 from veil.gitops.build.tree import EntryKind, Tree
-from veil.manifest.parse import Located, documents
+from veil.manifest.parse import documents
 from veil.manifest.validation.explain import near
+from veil.manifest.values.located import Located
 
 FILES_MAX = 20_000
 """How many files one commit is built from at most; a file that several folders name counts for each of them."""

@@ -15,7 +15,7 @@ from veil.gitops.build.kustomization import Kustomization
 from veil.gitops.build.origins import BuiltObject, Origin
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 
 GENERATORS = {"configMapGenerator": "ConfigMap", "secretGenerator": "Secret"}
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from veil.gitops.build.origins import BuiltObject, Origin
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 
 
 class ImageName(NamedTuple):

@@ -11,10 +11,10 @@ from veil.gitops.build.files import CommitFiles, below
 from veil.gitops.build.origins import Origin
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind
-from veil.manifest.parse import Located, Path
 from veil.manifest.schemas import schema
 from veil.manifest.validation.explain import explain
 from veil.manifest.validation.quick_check import conforms
+from veil.manifest.values.located import Located, Path
 
 NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 

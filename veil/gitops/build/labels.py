@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from veil.gitops.build.fields import PODS, found
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION
+from veil.manifest.values.located import Path
 
 _TEMPLATES: Mapping[str, tuple[str, ...]] = {
     kind: (pod.removesuffix("/spec"),) for kind, pod in PODS.items() if pod.endswith("/template/spec")

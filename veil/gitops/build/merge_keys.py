@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 
 MERGE_KEYS = {
     "containers": "name",

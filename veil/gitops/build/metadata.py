@@ -6,7 +6,7 @@ from veil.gitops.build import labels
 from veil.gitops.build.kustomization import Kustomization
 from veil.gitops.build.labels import templates
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 
 
 def with_metadata(obj: BuiltObject, kustomization: Kustomization) -> BuiltObject:

@@ -6,8 +6,8 @@ from veil.gitops.build.fields import at, found, pod_of
 from veil.gitops.build.generators import digest_of
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.problems import Problems, invalid
-from veil.manifest.parse import Path
 from veil.manifest.schemas import DEFAULT_NAMESPACE
+from veil.manifest.values.located import Path
 
 _CONTAINERS = ("containers", "initContainers")
 

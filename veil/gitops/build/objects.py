@@ -20,9 +20,10 @@ from veil.gitops.build.origins import BuiltObject, has_metadata
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
 from veil.manifest.kubernetes.shared_names import written_as
-from veil.manifest.parse import SUFFIXES, Located
+from veil.manifest.parse import SUFFIXES
 from veil.manifest.schemas import ANCHORED_KINDS, identity_of
 from veil.manifest.validation.validate import NEEDLESS, GivenObject, validate
+from veil.manifest.values.located import Located
 from veil.types import Obj
 
 OBJECTS_MAX = 10_000

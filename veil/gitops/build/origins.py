@@ -7,9 +7,9 @@ from typing import Any, NamedTuple, Self
 from veil.errors import FieldError
 from veil.gitops.build.merge_keys import identity
 from veil.manifest.kubernetes.forms import FORMS
-from veil.manifest.parse import Located, Path, path_text
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import REFUSED_KINDS
+from veil.manifest.values.located import Located, Path, path_text
 
 KINDS = {*ANCHORED_KINDS, *(form.kind for form in FORMS if form.stored in ANCHORED_KINDS), *REFUSED_KINDS}
 """Holds kinds that a kustomization can change. Those that Veil does not accept have to be deleted by a patch."""

@@ -9,8 +9,9 @@ from veil.gitops.build.merge_keys import identity, merge_key
 from veil.gitops.build.origins import BuiltObject, Origin, copied, has_metadata
 from veil.gitops.build.problems import invalid
 from veil.gitops.build.targets import named
-from veil.manifest.parse import Located, Path, documents
+from veil.manifest.parse import documents
 from veil.manifest.validation.explain import near
+from veil.manifest.values.located import Located, Path
 from veil.manifest.values.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 
 _DELETED = object()

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from veil.errors import FieldError, InvalidInput, LimitExceeded, ManifestInvalid, NotFound
-from veil.manifest.parse import Located, Path
+from veil.manifest.values.located import Located, Path
 
 
 class Problems:

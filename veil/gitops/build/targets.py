@@ -7,8 +7,8 @@ from typing import Any
 from veil.errors import InvalidInput
 from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import invalid
-from veil.manifest.parse import Located, Path
 from veil.manifest.schemas import DEFAULT_NAMESPACE
+from veil.manifest.values.located import Located, Path
 from veil.manifest.values.selectors import by_labels
 from veil.wire.names import LONG_NAME_MAX_CHARS
 

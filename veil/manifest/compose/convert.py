@@ -18,7 +18,8 @@ from veil.manifest.compose.ports import published
 from veil.manifest.compose.values import dns_name
 from veil.manifest.compose.variables import filled
 from veil.manifest.compose.volumes import written_folders
-from veil.manifest.parse import Located, Path, load
+from veil.manifest.parse import load
+from veil.manifest.values.located import Located, Path
 from veil.types import Obj
 
 

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from veil.manifest import schemas
 from veil.manifest.autoscalers import KIND, cpu_metric
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
+from veil.manifest.values.located import Path
 from veil.manifest.values.selectors import dig
 from veil.types import Obj
 

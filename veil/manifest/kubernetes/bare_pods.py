@@ -9,8 +9,8 @@ from veil.manifest.ending import ends
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pods import OWN_NAME, described, is_bare, template_schema
-from veil.manifest.parse import Path
 from veil.manifest.schemas import Schema
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 VERSION = "v1"

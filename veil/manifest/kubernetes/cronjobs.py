@@ -6,9 +6,9 @@ from veil.manifest import schemas
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes import jobs
 from veil.manifest.kubernetes.pods import described
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import is_sidecar
+from veil.manifest.values.located import Path
 from veil.types import Obj
 from veil.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.wire.scalars import LABELS_MAX

@@ -10,8 +10,8 @@ from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of, fla
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import described
-from veil.manifest.parse import Path
 from veil.manifest.schemas import Schema
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 KIND = "DaemonSet"

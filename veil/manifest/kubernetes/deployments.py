@@ -9,8 +9,8 @@ from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import described, is_bare
-from veil.manifest.parse import Path
 from veil.manifest.schemas import Schema
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 APPS_VERSION = "apps/v1"

@@ -18,8 +18,8 @@ from veil.manifest.kubernetes.pods import is_as_it_is
 from veil.manifest.network import ingresses
 from veil.manifest.network.network_policies import types_of
 from veil.manifest.network.service_addresses import is_shown_alone
-from veil.manifest.parse import Located, Path, as_is
 from veil.manifest.schemas import API_VERSION, Schema
+from veil.manifest.values.located import Located, Path, as_is
 from veil.types import Obj
 
 POLICIES_VERSION = "networking.k8s.io/v1"

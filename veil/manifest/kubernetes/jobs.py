@@ -12,9 +12,9 @@ from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pods import described, is_bare
-from veil.manifest.parse import Path
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
+from veil.manifest.values.located import Path
 from veil.types import Obj, rfc3339
 
 BATCH_VERSION = "batch/v1"

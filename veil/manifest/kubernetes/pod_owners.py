@@ -21,10 +21,10 @@ from veil.manifest.kubernetes.pods import (
     template_schema,
 )
 from veil.manifest.kubernetes.spreading import OwnPods
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import SMALLER, larger, unlike
 from veil.manifest.values import organisations
+from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
 
 _YES_NO = {"true": True, "false": False}

@@ -5,8 +5,8 @@ from typing import Any, NamedTuple
 
 from veil.manifest.kubernetes.node_affinity import OF_ALL, PREFERRED, NodeChoice, affinity_for, choice_of
 from veil.manifest.kubernetes.spreading import CONSTRAINTS, OwnPods, fields_for, required_of, strictest, wishes_of
-from veil.manifest.parse import Path
 from veil.manifest.placement import rule
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 PLACING = ("nodeSelector", "tolerations", "affinity", CONSTRAINTS)

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from veil.manifest.kubernetes.node_affinity import PREFERRED, REQUIRED
-from veil.manifest.parse import Path
 from veil.manifest.placement import rule
+from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.apart import SKEW_MAX
 from veil.wire.offers import HOSTNAME_LABEL

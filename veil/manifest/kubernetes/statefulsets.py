@@ -15,8 +15,8 @@ from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import NUMBER, described
 from veil.manifest.kubernetes.volume_claims import FIELDS, LOCAL, asked_of, is_for_one_pod, unmet
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.parse import Path
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
+from veil.manifest.values.located import Path
 from veil.types import Obj
 from veil.wire.scalars import LABELS_MAX
 

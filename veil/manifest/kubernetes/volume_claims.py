@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema, schema
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 KIND = "PersistentVolumeClaim"

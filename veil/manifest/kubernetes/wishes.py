@@ -11,8 +11,8 @@ from veil.manifest.kubernetes import bare_pods, cronjobs, daemonsets, deployment
 from veil.manifest.kubernetes.pod_owners import TOGETHER, PodOwner
 from veil.manifest.kubernetes.pod_placement import apart_of
 from veil.manifest.kubernetes.spreading import wishes_of
-from veil.manifest.parse import Path
 from veil.manifest.placement import group_remarks
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 _KINDS: tuple[tuple[PodOwner, Callable[[Path], Path]], ...] = (

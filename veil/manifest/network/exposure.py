@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from veil.manifest.network import ingresses
 from veil.manifest.network.node_ports import OPENS
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 _TOOLS = (

@@ -7,8 +7,8 @@ errors. :mod:`veil.manifest.network.exposure` judges classes, and the annotation
 
 from collections.abc import Iterator
 
-from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 KIND = "Ingress"

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from veil.manifest.network.label_index import LabelIndex, PodLabel, text_labels
 from veil.manifest.network.services import labels_of, ports_of, template_of
 from veil.manifest.network.sorted_table import SortedTable
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 from veil.types import Obj, PeerId
 from veil.wire.codec import encode
 from veil.wire.network_policies import (

@@ -8,7 +8,7 @@ from typing import Any
 
 from veil.errors import FieldError
 from veil.manifest.kubernetes.forms import fate_of
-from veil.manifest.parse import Located, Path, path_text
+from veil.manifest.values.located import Located, Path, path_text
 
 SHOWN_MAX_CHARS = 60
 

@@ -10,7 +10,7 @@ from veil.manifest import own_names
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
 from veil.manifest.kubernetes.forms import asked_in_vain
 from veil.manifest.network import exposure
-from veil.manifest.parse import Path
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 

@@ -13,7 +13,6 @@ from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import exposure, ingresses, network_policies, node_ports
-from veil.manifest.parse import Path
 from veil.manifest.placement import contradictions
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
@@ -22,6 +21,7 @@ from veil.manifest.sidecars import SMALLER, is_sidecar, larger
 from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
 from veil.manifest.values.container_resources import PARSERS, asked
+from veil.manifest.values.located import Path
 from veil.manifest.values.quantity import QUANTITY_MAX
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body

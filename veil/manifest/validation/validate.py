@@ -13,11 +13,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
-from veil.manifest.parse import Located, load
+from veil.manifest.parse import load
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
 from veil.manifest.validation.quick_check import conforms
 from veil.manifest.validation.rules import broken_rules
+from veil.manifest.values.located import Located
 from veil.types import Obj
 
 if TYPE_CHECKING:

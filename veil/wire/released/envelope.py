@@ -1,7 +1,7 @@
 """In the released envelope, a Workload's steering is among its labels, and its runtime class is in its node selector."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated, Protocol
 
 from msgspec import Meta
 from msgspec.structs import asdict
@@ -12,9 +12,6 @@ from veil.wire.codec import Fields, ReleasedForm
 from veil.wire.offers import RUNTIME_LABEL
 from veil.wire.scalars import LABELS_MAX, Bytes16, Labels, OptionalDigest, Taints
 from veil.wire.steering import SHORT_PLACE_CHARS, Steering
-
-if TYPE_CHECKING:
-    from veil.wire.objects import Envelope
 
 _FLAGS = {
     "veil.dev/paused": "paused",
@@ -37,6 +34,19 @@ PLACES_MAX = 16
 """How many replicas with data have room for their places in one label."""
 
 _NOWHERE = "0"
+
+
+class _Envelope(Protocol):
+    """Stands for :class:`veil.wire.objects.Envelope`, which imports this form."""
+
+    @property
+    def kind(self) -> str: ...
+    @property
+    def labels(self) -> dict[str, str]: ...
+    @property
+    def selected_labels(self) -> dict[str, str]: ...
+    @property
+    def steering(self) -> Steering: ...
 
 
 class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
@@ -69,7 +79,7 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
         }
 
     @classmethod
-    def of(cls, envelope: "Envelope") -> "EnvelopeV4":
+    def of(cls, envelope: _Envelope) -> "EnvelopeV4":
         """Returns ``envelope`` in this form. Raises LimitExceeded where this form has no room for it."""
         marks, selector = _labels(envelope.steering), envelope.selected_labels
         if len(envelope.labels | marks) > LABELS_MAX:

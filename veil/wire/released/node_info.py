@@ -1,7 +1,7 @@
 """In the released node info, the node's host name and what it offers are among its labels."""
 
 import re
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated, Protocol
 
 from msgspec import Meta
 from msgspec.structs import asdict
@@ -12,10 +12,14 @@ from veil.wire.codec import Fields, ReleasedForm
 from veil.wire.offers import FLAG_LABELS, HOSTNAME_LABEL, PORTS_LABEL, RUNTIME_LABEL, NodeOffers, ports_label
 from veil.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, Taints, UInt
 
-if TYPE_CHECKING:
-    from veil.wire.nodes import NodeInfo
-
 _PORTS = re.compile(re.escape(PORTS_LABEL) + r"([0-9]{1,5})(?:-([0-9]{1,5}))?")
+
+
+class _NodeInfo(Protocol):
+    """Stands for :class:`veil.wire.nodes.NodeInfo`, which imports this form."""
+
+    @property
+    def all_labels(self) -> dict[str, str]: ...
 
 
 class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
@@ -44,7 +48,7 @@ class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
         return asdict(self) | {"labels": labels, "hostname": hostname, "offers": offers}
 
     @classmethod
-    def of(cls, info: "NodeInfo") -> "NodeInfoV3":
+    def of(cls, info: _NodeInfo) -> "NodeInfoV3":
         """Returns ``info`` in this form. Raises LimitExceeded where this form has no room for it."""
         if len(labels := info.all_labels) > LABELS_MAX:
             raise LimitExceeded(f"{len(labels)} labels, with the host name and what the node offers, are more than {LABELS_MAX}")

@@ -6,7 +6,7 @@ gets the default.
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any, Protocol
 
 from msgspec import Meta
 
@@ -14,15 +14,23 @@ from veil.errors import LimitExceeded
 from veil.wire.codec import Fields, ReleasedForm
 from veil.wire.needs import SHARED, ContainerResources, MachineNeeds
 
-if TYPE_CHECKING:
-    from veil.wire.objects import Resources
-
 ENTRIES_MAX = 32
 
 _DATA = ""
 _NEED = ContainerResources(memory_bytes=1)
 _NFS = ":nfs "
 _PORT = re.compile(r":([0-9]{1,5})/(TCP|UDP)")
+
+
+class _Resources(Protocol):
+    """Stands for :class:`veil.wire.objects.Resources`, which imports this form."""
+
+    @property
+    def containers(self) -> dict[str, ContainerResources]: ...
+    @property
+    def needs(self) -> MachineNeeds: ...
+    @property
+    def data_bytes(self) -> int: ...
 
 
 class ResourcesV1(ReleasedForm, frozen=True, tag="veil/resources.1"):
@@ -49,7 +57,7 @@ class ResourcesV1(ReleasedForm, frozen=True, tag="veil/resources.1"):
         }
 
     @classmethod
-    def of(cls, resources: "Resources") -> "ResourcesV1":
+    def of(cls, resources: _Resources) -> "ResourcesV1":
         """Returns ``resources`` in this form. Raises LimitExceeded where this form has no room for the data's entry.
 
         Needs without room are left out: the node that gets the replica finds them in the template.

@@ -17,7 +17,7 @@ from veil.manifest.fates.fields import FATES, Treatment, always
 from veil.manifest.fates.judging import WITHOUT_REASON
 from veil.manifest.fates.messages import MessageField, fields_of, short
 from veil.manifest.kubernetes.forms import FORMS, KubernetesForm
-from veil.manifest.parse import Path, path_text
+from veil.manifest.values.located import Path, path_text
 from veil.objects.claims.of_replicas import new_claim
 from veil.store.objects import ObjectStore
 from veil.types import Obj

@@ -23,8 +23,8 @@ from tests.unit.manifest.kubernetes.charts import (
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of, unheard
 from veil.manifest.kubernetes.wishes import remarks_on_groups
-from veil.manifest.parse import path_text
 from veil.manifest.validation.validate import read
+from veil.manifest.values.located import path_text
 from veil.objects.canonical import Admitted, make_envelope
 from veil.types import Obj
 from veil.wire.affinity import LabelTest
