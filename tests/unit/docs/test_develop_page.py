@@ -3,9 +3,10 @@
 import re
 from pathlib import Path
 
+from tests.makefile import TARGETS
+
 ROOT = Path(__file__).parents[3]
 INTERNALS = ROOT / "docs" / "internals"
-TARGETS = set(re.findall(r"^([a-z][a-z0-9-]*):", (ROOT / "Makefile").read_text(), re.MULTILINE))
 
 
 def named(page: Path) -> set[str]:
@@ -13,7 +14,7 @@ def named(page: Path) -> set[str]:
 
 
 def test_every_named_target_exists() -> None:
-    assert not {(page.name, target) for page in INTERNALS.glob("*.md") for target in named(page) - TARGETS}
+    assert not {(page.name, target) for page in INTERNALS.glob("*.md") for target in named(page) - set(TARGETS)}
 
 
 def test_every_test_and_soak_has_its_occasion() -> None:

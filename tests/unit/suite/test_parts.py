@@ -4,9 +4,9 @@ import re
 from collections import defaultdict
 from pathlib import Path
 
+from tests.makefile import MAKEFILE
 from tests.suite.parts import QUICK, REST, ROOT, Part
 
-MAKEFILE = (ROOT / "Makefile").read_text()
 FILES = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py") if "node_modules" not in path.parts]
 
 

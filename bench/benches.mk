@@ -1,0 +1,19 @@
+## Measurements
+bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (20 minutes; OPTIONS=; root)
+	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
+
+bench-isolation: setup ## whether connections slip through while the firewall's rules change, and how long 1,000 instances' take (a minute; root)
+	@$(BIN)/python -m bench.isolation
+
+bench-joint: setup ## one run of 2 to 5 dealers in one process; evaluation under their keys beside a single dealer's (ten minutes)
+	@$(BIN)/python -m bench.joint
+
+bench-mesh: setup ## who is alive, 30 nodes beside 30 agents of HashiCorp's serf (five minutes; root)
+	@command -v serf >/dev/null || DEBIAN_FRONTEND=noninteractive $(SUDO) apt-get install -y -qq --no-install-recommends serf >/dev/null
+	@$(SUDO) $(CURDIR)/$(BIN)/python -m bench.mesh --nodes 30 --beside serf
+
+bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
+	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard
+
+bench-services-lost: setup ## a thousand new connections while an instance, a node, a cable or the process that carries fails (a minute; root)
+	@$(BIN)/python -m bench.services_lost $${SEED:+--seed $$SEED}

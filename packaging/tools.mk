@@ -1,0 +1,113 @@
+# Installs what the Makefile's targets need into .setup/. A new tool gets a line in this table, and its path in its source's rule.
+CONDA_cosign := cosign=3.0.4
+CONDA_helm := kubernetes-helm=4.2.0
+CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
+CONDA_kustomize := kustomize=5.8.1
+CONDA_minio := minio-server=2025.01.20.14.49.07
+CONDA_restic := restic=0.18.1
+DEB_dockerd := docker.io
+DEB_runsc := runsc
+DEB_wireguard-go := wireguard-go
+GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
+GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
+GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
+
+# The tool that a rule installs: the folder below .setup/.
+TOOL = $(word 2,$(subst /, ,$@))
+PIP_INSTALL := pip install --quiet --disable-pip-version-check
+NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --loglevel=error
+
+.setup:
+	@mkdir -p $@
+
+# Without root it goes on with the packages that are there, but not in CI.
+.setup/debian: packaging/debian.txt packaging/install-debian | .setup
+	@SUDO="$(SUDO)" packaging/install-debian packaging/debian.txt && touch $@ || [ "$$?$${CI:-}" = 77 ]
+
+.setup/venv: requirements.txt packaging/uv.txt pyproject.toml | .setup .setup/debian
+	@echo "==> Python environment in $(VENV)"
+	@[ -x $(BIN)/python ] || $(PYTHON) -m venv $(VENV)
+	@packaging/install-python $(BIN)
+	@$(BIN)/$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
+	@touch $@
+
+.setup/npm: contracts/package.json contracts/package-lock.json | .setup
+	@echo "==> npm packages (solc, OpenZeppelin, anvil, forge) in contracts/node_modules"
+	@cd contracts && $(NPM_INSTALL)
+	@touch $@
+
+# ------------------------------------------------------------------ from conda-forge
+# What a failed try leaves would pass for the tool, or hinder the next try.
+.setup/kubernetes $(foreach one,cosign kustomize minio restic,.setup/$(one)/bin/$(one)): | .setup
+	@echo "==> $(TOOL) in .setup/$(TOOL)"
+	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
+	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }
+
+# ------------------------------------------------------------------ from Debian
+# These are taken out of their packages and run by the tests alone: nothing is installed, no service of the machine is touched.
+.setup/dockerd .setup/runsc .setup/wireguard-go: .setup/%: | .setup
+	@echo "==> $* in $@"
+	@if command -v $* >/dev/null; then mkdir -p $@; else cd .setup && rm -f $(DEB_$*)_*.deb && apt-get download -qq $(DEB_$*) && \
+		dpkg -x $(DEB_$*)_*.deb $*.new && rm $(DEB_$*)_*.deb && mv $*.new $*; fi
+
+# These are installed, each from its list. The test cluster's network enforces no NetworkPolicy without the enforcer.
+.setup/capture: tests/kubernetes/stories/tools.txt
+.setup/enforcer: bench/kubernetes/enforcer.txt | .setup/kube-router/bin/kube-router
+.setup/image-tools: packaging/image/tools.txt
+.setup/capture .setup/enforcer .setup/image-tools: | .setup
+	@SUDO="$(SUDO)" packaging/install-debian $^
+	@touch $@
+
+# ------------------------------------------------------------------ built by Go
+# In two steps: `modules` downloads, and the compiler then finds everything in Go's cache and waits for no server.
+# With -n Go compiles nothing. It prints what it would run, and an error last.
+.setup/%/modules:
+	@command -v go >/dev/null || { echo "Go is not installed, and it builds $*: see https://go.dev/doc/install" >&2; exit 1; }
+	@echo "==> Go modules of $*"
+	@mkdir -p $(@D) && go install -n -pgo=off $(GO_PACKAGES_$*) 2>$@.log || { grep -v '^go: downloading' $@.log >&2; exit 1; }
+	@rm $@.log && touch $@
+
+GETH := .setup/geth/bin/geth
+CONTAINERD := .setup/containerd/bin
+CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
+
+$(GETH): | .setup/geth/modules
+$(CONTAINERD_PROGRAMS): | .setup/containerd/modules
+.setup/kube-router/bin/kube-router: | .setup/kube-router/modules
+# These flags leave out what takes the compiler longest; no test measures the programs' speed.
+$(GETH) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
+	@echo "==> $(@F) in $(@D)"; \
+		GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
+		go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w' $(GO_PACKAGES_$(TOOL))
+
+# ------------------------------------------------------------------ from PyPI and npm, by their lock files
+# An environment of its own: slither needs a web3 before 8.
+.setup/slither: contracts/slither.txt | .setup
+	@echo "==> slither in .slither"
+	@[ -x .slither/bin/python ] || $(PYTHON) -m venv .slither
+	@.slither/bin/$(PIP_INSTALL) --require-hashes --no-deps -r contracts/slither.txt
+	@touch $@
+
+# Twice: npm leaves out the parts of Hardhat for which the Node that it runs on is too old, and the first time brings Node 22.
+.setup/interop: tests/interop/package.json tests/interop/package-lock.json | .setup
+	@cd tests/interop && install="$(NPM_INSTALL)" && \
+		$$install && PATH="$$(echo "$$PWD"/node_modules/node-linux-*/bin):$$PATH" $$install
+	@touch $@
+
+# Helm comes from conda-forge, where micromamba is; Debian has none.
+.setup/clients: tests/e2e/clients/requirements.txt | .setup
+	@echo "==> Helm, and Kubernetes' client for Python, in $@"
+	@$(BIN)/$(PIP_INSTALL) --require-hashes --no-deps --no-compile --upgrade --target $@ -r $< || \
+		{ rm -rf $@; exit 1; }
+	@command -v helm >/dev/null || micromamba create --quiet --yes --prefix $@/helm --channel conda-forge $(CONDA_helm) || \
+		{ rm -rf $@; exit 1; }
+	@touch $@
+
+# What the console is tested with: a browser, what drives it, and what checks pages for everybody.
+.setup/browser: packaging/browser.txt tests/browser/requirements.txt tests/browser/package-lock.json | .setup
+	@SUDO="$(SUDO)" packaging/install-debian packaging/browser.txt
+	@echo "==> Playwright and axe"
+	@$(BIN)/$(PIP_INSTALL) --require-hashes --no-deps -r tests/browser/requirements.txt
+	@mkdir -p .setup/axe && cp tests/browser/package*.json .setup/axe && cd .setup/axe && \
+		$(NPM_INSTALL)
+	@touch $@

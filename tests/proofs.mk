@@ -1,0 +1,106 @@
+## Slow proofs
+# test-all includes test-rest.
+PROOFS ?= $(filter-out test-rest,$(filter test-%,$(TARGETS)))
+proofs: ## every test-… target in turn, also after a failure, and a table of the results (hours; PROOFS= names fewer; root)
+	@tests/run-proofs $(PROOFS)
+
+FORGE := node_modules/@foundry-rs/forge-linux-amd64/bin
+# slither lacks three detectors: dates here are days apart, assembly is a slot and a log, and an immutable is written as a constant is.
+test-contracts: setup .setup/slither ## fuzz and invariants (forge), the storage layout, slither: offline once set up (ten minutes)
+	@cd contracts && made=$$(mktemp -d) && node build.js --out $$made && diff -r artifacts $$made && rm -r $$made
+	@cd contracts && node layout.js
+	@cd contracts && $(FORGE)/forge test
+	@cd contracts && PATH="$$PWD/$(FORGE):$(CURDIR)/.slither/bin:$$PATH" slither . --config-file slither.json
+
+test-geth: setup $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
+	@VEIL_TEST_GETH=yes $(PYTEST) --timeout 600 -n 3 tests/integration/geth tests/upgrade/test_released_registry.py
+	@VEIL_TEST_GETH=yes $(PYTEST) -s tests/organisations/test_organisations.py
+
+test-channel: setup ## a cluster with a state channel on a chain of slow blocks (two minutes)
+	@VEIL_TEST_CHANNEL=yes $(PYTEST) tests/e2e/test_channel.py
+
+test-containerd: setup $(CONTAINERD_PROGRAMS) ## the runtime's whole suite with containerd 2.4 (Go builds it first; root)
+	@VEIL_TEST_CONTAINERD="$(CURDIR)/$(CONTAINERD)" $(PYTEST) tests/integration/runtime
+
+test-docker: setup .setup/dockerd ## the docker runtime against a dockerd of its own, or VEIL_DOCKER_SOCKET (fetches Debian's docker.io, 36 MB; root)
+	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(PYTEST) tests/integration/runtime -k docker
+
+test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVisor in runc's place (fetches Debian's runsc, 6 MB; root)
+	@VEIL_TEST_GVISOR=1 $(PYTEST) tests/integration/runtime -k gvisor
+
+test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, and a node without Concrete (a quarter of an hour)
+	@$(PYTEST) -s tests/install
+
+test-interop: setup .setup/interop ## js-libp2p joins, pings and asks, both ways; Hardhat's node is a chain (350 MB from npm)
+	@$(PYTEST) tests/interop
+
+test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
+	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
+	@$(PYTEST) -s tests/kubernetes/stories
+
+test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
+	@$(PYTEST) -s tests/organisations/test_organisations.py
+
+test-nat: setup ## three organisations that others cannot simply dial: a router, a firewall, IPv6 alone (a minute; root)
+	@$(PYTEST) tests/organisations/test_behind_nat.py
+
+# It needs the repository's history: a shallow clone has to get it first (`git fetch --unshallow`).
+test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (a quarter of an hour)
+	@VEIL_TEST_EVERY_RELEASE=yes $(PYTEST) -n 2 --dist loadgroup tests/upgrade
+
+test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
+	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
+
+test-machine: setup ## Veil under systemd in a Debian guest (an hour when emulated; DEBIAN=12 or 13; root)
+	@SUDO="$(SUDO)" packaging/install-debian tests/machine/tools.txt
+	@$(BIN)/python -m tests.machine.disk
+	@unshare --net $(PYTEST) -s tests/machine
+
+fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its last copy (five minutes; root)
+	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
+	@$(BIN)/python -m pytest -s tests/fire
+
+soak-seeds: setup ## `make test-all` with a fresh seed (SEED= replays)
+	@$(FRESH) $(SUITE) quick rest
+
+soak-storms: setup ## `make storms` with four organisations for an hour (MINUTES=, SEED= replays; root)
+	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py
+
+soak-steps: setup .setup/clients .setup/kubernetes ## 200 ordinary steps at random lose no data, on Veil and on Kubernetes (a quarter of an hour; SEED= replays, LEGS=; root)
+	@$(FRESH) export LEGS=$${LEGS:-5} LEG_STEPS=10; \
+		$(PYTEST) -s tests/e2e/data/steps && $(PYTEST) -s tests/kubernetes/test_steps.py
+
+soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills
+	@$(FRESH) SOAK_RUNTIME_S=300 SOAK_RUNTIME_INSTANCES=500 SOAK_RUNTIME_ORDERS=24 nice $(PYTEST) -s \
+		tests/integration/agent/test_soak.py tests/integration/agent/test_kill_orders.py
+
+soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a fresh replay (30 seeds from SEED=); every client in every case
+	@$(FRESH) STORM_SEEDS=$${STORM_SEEDS:-$$(seq -s, $$SEED $$((SEED + 29)))} $(PYTEST) -s tests/integration/chain/test_storms.py \
+		tests/integration/chain/test_conformance.py
+
+soak-rounds: setup ## thousands of histories of placement rounds, in virtual time (half an hour; SEED= replays, HISTORIES= fewer)
+	@$(FRESH) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 \
+		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
+		tests/unit/placement/histories/test_bindings.py tests/unit/placement/histories/test_marks.py tests/unit/placement/histories/test_rotation.py \
+		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py \
+		tests/unit/placement/lying/test_gains.py tests/unit/placement/takeovers/test_faults.py
+
+soak-waiting: setup ## 16 nodes, 100 placements a day and five replicas that fit nowhere, in virtual time (minutes for each day; DAYS= more)
+	@VEIL_SIM_HOURS=$$((24 * $${DAYS:-2})) nice $(PYTEST) -s --timeout 0 tests/unit/placement/histories/test_waiting.py -k sixteen_nodes
+
+SOAK_MESH_MINUTES ?= 60
+SOAK_MESH_LOSS ?= 10
+soak-mesh: setup ## 10 nodes for an hour at 10 % packet loss; reports false deaths and leaks (root)
+	@$(SUDO) unshare --net $(CURDIR)/$(BIN)/python -m bench.mesh.soak --minutes $(SOAK_MESH_MINUTES) --loss $(SOAK_MESH_LOSS)
+
+# Under the keys of a single dealer, then under those of 2 to 5.
+SOAK_FHE_KEYS ?= dealer joint
+SOAK_FHE_dealer := sizes malformed flooded top
+SOAK_FHE_joint := sizes malformed flooded top
+soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (an hour; SOAK_FHE_KEYS=dealer or joint: half)
+
+soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
+	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
+
+soak-fhe-released: setup ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
+	@SOAK_FHE_CASES=1 $(PYTEST) tests/upgrade/test_released_circuits.py
