@@ -56,7 +56,16 @@
     └── InternalError         exit 1   nobody foresaw it: a defect of Veil
 """
 
+from collections.abc import Iterable
 from typing import ClassVar, NamedTuple
+
+
+def did_you_mean(word: str, known: Iterable[str]) -> str:
+    """Returns the start of a hint that names the nearest of ``known``; empty if none is near."""
+    from difflib import get_close_matches
+
+    near = get_close_matches(word, set(known) - {word}, n=1, cutoff=0.65)  # two of three letters are near enough
+    return f"did you mean {near[0]}? " if near else ""
 
 
 class VeilError(Exception):

@@ -17,7 +17,8 @@ INTRODUCTION = f"""# Commands
 {MADE} `veil help COMMAND` shows the same, with examples for the most used commands.
 
 Commands with `--dir` work with a node's directory, on its machine. The others ask the node that the kubeconfig names:
-`--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`. `--context` chooses one of its contexts. Both precede the command.
+`--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`; without that file, `$VEIL_DIR/api/kubeconfig`.
+`--context` chooses one of its contexts. Both precede the command.
 
 Name an object as `KIND NAME` or `KIND/NAME`. One name alone means a workload, except in `get`, `delete` and `wait --for=delete`.
 

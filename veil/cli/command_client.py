@@ -2,10 +2,12 @@
 
 import re
 
+from veil.cli.hints import in_namespace
+from veil.cli.missing import ObjectMissing
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import RESOURCES
 from veil.client.requests import Call
-from veil.errors import NotFound
+from veil.errors import NotFound, VeilError
 from veil.types import Obj
 
 _NOT_FOUND = re.compile(r'(?P<plural>[a-z]+)[a-z0-9.]* "(?P<name>.+)" not found')
@@ -18,12 +20,14 @@ class CommandClient(BlockingClient):
     def send(self, call: Call) -> Obj:
         try:
             return super().send(call)
-        except NotFound as error:
-            said = _NOT_FOUND.fullmatch(error.message)
+        except VeilError as error:
+            namespace = found[1] if (found := _NAMESPACE.search(call.path)) else ""
+            if namespace != self._config.namespace:  # a manifest can name it too
+                error.hint = in_namespace(error.hint, namespace)
+            said = _NOT_FOUND.fullmatch(error.message) if isinstance(error, NotFound) else None
             resource = next((one for one in RESOURCES if said and one.plural == said["plural"]), None)
             if said is None or resource is None:
                 raise
-            namespace = _NAMESPACE.search(call.path) if resource.namespaced else None
-            where, option = (f" in namespace {namespace[1]}", f" -n {namespace[1]}") if namespace else ("", "")
-            hint = error.hint or f"`veil get {resource.plural}{option}` lists them"
-            raise NotFound(f"there is no {resource.kind.lower()} {said['name']}{where}", hint=hint) from error
+            raise ObjectMissing(
+                self, said["name"], namespace if resource.namespaced else "", resource, hint=error.hint
+            ) from error

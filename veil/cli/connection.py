@@ -10,6 +10,7 @@ import click
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kubeconfig import KubeConfig
+    from veil.errors import VeilError
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -23,6 +24,7 @@ class NodeConnection:
         self._config: KubeConfig | None = None
         self._warned: set[str] = set()
         self._warning = Lock()
+        self._given_namespace = ""
 
     @property
     def path(self) -> Path:
@@ -47,17 +49,26 @@ class NodeConnection:
 
     def _warn(self, text: str) -> None:
         """What the node says of many objects is printed once."""
+        from veil.cli.hints import in_namespace
         from veil.cli.output import print_warning
 
         with self._warning:
             is_new = text not in self._warned
             self._warned.add(text)
         if is_new:
-            print_warning(text)
+            print_warning(in_namespace(text, self._given_namespace))
 
     def namespace(self, given: str) -> str:
         """Returns ``given``, or the context's."""
+        self._given_namespace = given
         return given or self.config().namespace
+
+    def hint_for(self, error: "VeilError") -> str:
+        """Returns the hint for the error that ends a command: with the name that may be meant, and with the user's ``-n``."""
+        from veil.cli.hints import in_namespace
+        from veil.cli.missing import ObjectMissing
+
+        return in_namespace(error.better_hint() if isinstance(error, ObjectMissing) else error.hint, self._given_namespace)
 
 
 def namespace_option(function: F) -> F:
@@ -107,7 +118,7 @@ def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple
         try:
             return [(find(words[0]) if kind_needed else WORKLOADS, words[0])]
         except ConfigInvalid as error:
-            raise ConfigInvalid(error.message, hint=f"for a workload write workload/{words[0]}. A kind is {error.hint}") from None
+            raise ConfigInvalid(error.message, hint=f"{error.hint}; for a workload write workload/{words[0]}") from None
     if any("/" in word for word in words):
         wrong = [word for word in words if word.count("/") != 1 or word.endswith("/")]
         if wrong:

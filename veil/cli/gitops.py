@@ -56,6 +56,7 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
 
     The exit code is 0 without a difference, 1 with one, and 2 or more after an error.
     """
+    from veil.cli.hints import in_namespace
     from veil.cli.objects.differences import difference
     from veil.client import requests
     from veil.client.kinds import GITSOURCES
@@ -69,7 +70,9 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
             of = "/".join(part for part in (item["namespace"], item["kind"].lower(), item["name"]) if part)
             show(difference(item["before"], item["after"], of))
         if found["needsConfirmation"]:
-            click.echo(f"removing this needs confirmation: `veil gitops reconcile {name} --prune`", err=True)
+            click.echo(
+                in_namespace(f"removing this needs confirmation: `veil gitops reconcile {name} --prune`", namespace), err=True
+            )
     if found["items"]:
         raise click.exceptions.Exit(DIFFERENT)
 

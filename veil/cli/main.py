@@ -103,6 +103,14 @@ class Commands(CommandGroup):
         command: click.Command = getattr(import_module(f"veil.cli.{module}"), module.rpartition(".")[2])
         return command
 
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except VeilError as error:
+            if ctx.obj is not None:
+                error.hint = ctx.obj.hint_for(error)
+            raise
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, _MODULES))
         for title, commands in SECTIONS.items():

@@ -8,12 +8,23 @@ from click.exceptions import NoSuchCommand
 
 from veil.errors import ConfigInvalid
 
+_OF_KUBECTL = {
+    **dict.fromkeys(("create", "replace", "run", "expose", "autoscale"), "veil apply -f FILE"),
+    **dict.fromkeys(("patch", "set"), "veil edit KIND/NAME"),
+    "attach": "veil logs -f",
+    "config": "veil kubeconfig",
+    "events": "veil get events",
+}
+"""What does the work of kubectl's commands that `veil` lacks. The nearest spelling would do something else."""
+
 
 def explained(error: click.UsageError) -> ConfigInvalid:
     """Returns the error as `veil` prints it."""
     see = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
     if isinstance(error, NoSuchCommand) and error.ctx:
         return no_such_command(error.ctx, error.command_name)
+    if isinstance(error, click.NoSuchOption) and error.ctx and error.ctx.command.name == "exec":
+        see = f"put `--` before a command that has options: `veil exec NAME -- COMMAND {error.option_name}`; {see}"
     if isinstance(error, click.MissingParameter) and error.param and error.param.envvar:
         see = f"give {error.param.opts[-1]} or set {error.param.envvar}; {see}"
     return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=see)
@@ -23,7 +34,8 @@ def no_such_command(context: click.Context, name: str) -> ConfigInvalid:
     """Returns the error for a command that the group of ``context`` lacks. The hint names the commands that may be meant."""
     path = context.command_path
     names = context.command.list_commands(context) if isinstance(context.command, click.Group) else []
-    meant = [found for found in _paths(context) if found.endswith(f" {name}")]
+    meant = [_OF_KUBECTL[name]] if context.parent is None and name in _OF_KUBECTL else []
+    meant += [found for found in _paths(context) if found.endswith(f" {name}")]
     meant = meant or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
     question = f"did you mean {' or '.join(f'`{one}`' for one in meant)}? " if meant else ""
     see = f"`{path} --help` lists the commands" if names else f"see `{path} --help`"

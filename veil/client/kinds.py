@@ -7,7 +7,7 @@ object in its JSON form, as it travels.
 from dataclasses import dataclass, replace
 from urllib.parse import quote
 
-from veil.errors import ConfigInvalid
+from veil.errors import ConfigInvalid, did_you_mean
 from veil.types import Obj as Obj
 
 GROUP = "veil.dev"
@@ -141,7 +141,10 @@ def find(word: str) -> Resource:
         if wanted in (resource.plural, resource.kind.lower(), *resource.short_names):
             return resource
     known = ", ".join(f"{item.plural} ({', '.join(item.short_names)})" if item.short_names else item.plural for item in RESOURCES)
-    raise ConfigInvalid(f"there is no kind {word!r}", hint=f"one of: {known}")
+    meant = did_you_mean(wanted, (name for item in RESOURCES for name in (item.plural, item.kind.lower())))
+    raise ConfigInvalid(
+        f"there is no kind {word!r}", hint=f"{meant}`veil help get` names common kinds" if meant else f"one of: {known}"
+    )
 
 
 def of_object(obj: Obj) -> Resource:

@@ -51,8 +51,13 @@ class KubeConfig:
 
 
 def config_path(environment: Mapping[str, str] | None = None) -> Path:
-    """The file that counts: ``VEIL_KUBECONFIG`` or the default."""
+    """The file that counts: ``VEIL_KUBECONFIG``, or the default, or without that file the one of the node in ``VEIL_DIR``.
+
+    ``KUBECONFIG`` never counts: it may name a real Kubernetes, in which `veil delete` would work too.
+    """
     environment = os.environ if environment is None else environment
+    if not environment.get(VARIABLE) and environment.get("VEIL_DIR") and not os.path.lexists(DEFAULT_PATH.expanduser()):
+        return Path(environment["VEIL_DIR"]).expanduser() / "api" / "kubeconfig"
     return Path(environment.get(VARIABLE) or DEFAULT_PATH).expanduser()
 
 
@@ -123,12 +128,21 @@ def _read(path: Path) -> dict[str, Any]:
             raise ConfigInvalid(f"{path}: larger than FILE_MAX_BYTES={FILE_MAX_BYTES}", hint=_HINT)
         document = _parsed(path.read_text())
     except FileNotFoundError as error:
-        raise ConfigInvalid(f"{path}: there is no such file, so no cluster is known", hint=_HINT) from error
+        raise ConfigInvalid(f"{path}: there is no such file, so no cluster is known", hint=_hint_without(path)) from error
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
         raise ConfigInvalid(f"{path}: not a kubeconfig: {error}", hint=_HINT) from error
     if not isinstance(document, dict):
         raise ConfigInvalid(f"{path}: not a kubeconfig", hint=_HINT)
     return document
+
+
+def _hint_without(path: Path) -> str:
+    directory = path.parent.parent
+    if path.match("api/kubeconfig") and (directory / "peer.key").exists():
+        return f"this node has not run yet. Start it: `veil node run --dir {directory}`"
+    if os.environ.get("KUBECONFIG"):
+        return "`veil` does not read KUBECONFIG. If that names a node of Veil, run `export VEIL_KUBECONFIG=$KUBECONFIG`"
+    return _HINT
 
 
 def _parsed(text: str) -> Any:

@@ -42,7 +42,7 @@ class Enveloping:
         if "labels" in withheld_from(live):
             raise MeshUnavailable(
                 f"the labels of {parts.kind} {parts.name} are in a content that this node lacks: a change would lose them",
-                hint="try again when more members are back; if none has it, delete the object and apply it again",
+                hint="try again when more members are back; if none has it, apply the object under a new name",
             )
         is_news = live is None or (wanted.spec, parts.labels) != (live.get("spec"), live["metadata"].get("labels", {}))
         if not is_news:

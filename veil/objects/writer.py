@@ -305,7 +305,16 @@ class ChainWriter:
         """
         peer = parse_peer_id(node["status"]["peerID"])
         wanted = NodeStatus.CORDONED if unschedulable else NodeStatus.ACTIVE
-        await self._chain.set_node_status(peer, wanted)
+        try:
+            await self._chain.set_node_status(peer, wanted)
+        except Forbidden as error:
+            own, row = self._projection.node(self._identity.peer_id), self._projection.node(peer)
+            if own is None or row is None or row.operator == self._chain.operator:
+                raise
+            raise Forbidden(
+                f"you are at {own.name}, whose operator may not {'cordon or drain' if unschedulable else 'uncordon'} {row.name}",
+                hint=f"the operator of {row.name} runs this command, with that node's kubeconfig or --dir",
+            ) from error
         await self._sight.wait(f"{node['metadata']['name']} is {wanted.name} on the chain", lambda: self._is_now(peer, wanted))
 
     def _is_now(self, peer: PeerId, wanted: NodeStatus) -> bool:

@@ -76,7 +76,7 @@ async def test_a_joint_epoch_needs_its_dealers_and_new_nodes(place: Place, monke
     async with place.chain_of_operator() as chain:
         cluster = chain.cluster
 
-    def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
+    def nodes_known_to(directory: Path) -> list[Obj]:
         return [{"status": status} for status in statuses]
 
     def made_by(*dealers: Identity, signatures: int = 2) -> str:

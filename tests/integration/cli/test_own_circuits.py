@@ -29,7 +29,7 @@ async def test_every_way_to_a_new_epoch_waits_for_its_committee(place: Place, mo
     seated = dealt(place, 2, sealed=False, member=identity.peer_id)
     too_old = f"of its committee, and these run an older or unknown version: node-{identity.peer_id.hex()[:12]} (0.7.0)"
 
-    def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
+    def nodes_known_to(directory: Path) -> list[Obj]:
         return [{"status": status}]
 
     async def done(*arguments: str) -> None:

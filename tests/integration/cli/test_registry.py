@@ -82,6 +82,24 @@ async def test_an_administrator_vouches_for_labels(place: Place) -> None:
         assert not any(await chain.node_labels(identity.peer_id))
 
 
+async def test_a_node_that_registers_hears_that_its_name_is_taken(place: Place) -> None:
+    register = ("node", "register", "--dir", str(place.home))
+    await place.node("node", "register")
+    identity = Identity.load(place.home / "peer.key")
+    async with place.chain_of_operator() as chain:
+        info = NodeInfo(peer=identity.peer_id, sequence=1, name="node-1", addresses=())
+        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, NodeInfoV3.of(info))))
+    assert "warning" not in (await place.veil(*register)).err
+    (place.home / "peer.key").unlink()
+    Identity.generate().save(place.home / "peer.key")
+    assert "another node is called node-1" in (await place.veil(*register)).err
+
+
+async def test_a_call_that_is_meant_for_a_multisig_is_not_sent(place: Place) -> None:
+    await place.refused(1, "--from needs --print-call", "node", "register", "--from", "0x" + "11" * 20)
+    await place.refused(1, "nothing to leave", "node", "leave")
+
+
 async def test_an_upgrade_waits_for_the_timelock(place: Place) -> None:
     before = await place.node("cluster", "status")
     assert before["roles"]["DEFAULT_ADMIN_ROLE"] == [before["timelock"]], "the timelock alone"

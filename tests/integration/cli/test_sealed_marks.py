@@ -26,14 +26,14 @@ async def test_every_way_to_a_sealed_epoch_waits_for_old_members(place: Place, m
         assert code == 0, err
         return err
 
-    await place.refused(2, "versions are unknown", *ceremony)
+    await place.refused(2, f"hint: start it: `veil node run --dir {place.home}`\n", *ceremony)
     await place.refused(2, "versions are unknown", "key", "publish", second, *admin)
     await done("publish", first, *admin)
     assert "shows the committee the order" in await done("show", "1")
 
     heard: list[Obj] = []
 
-    def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
+    def nodes_known_to(directory: Path) -> list[Obj]:
         return heard
 
     monkeypatch.setattr(sealed_marks, "nodes_known_to", nodes_known_to)
@@ -42,7 +42,7 @@ async def test_every_way_to_a_sealed_epoch_waits_for_old_members(place: Place, m
     heard.append({"status": status})
     await place.refused(1, f"{name} (0.4.0)", *ceremony)
     await place.refused(1, "none.yaml cannot be read", *ceremony, "--open-marks")
-    await place.refused(1, "--open-marks", "key", "publish", second, *admin)
+    await place.refused(1, "(`veil node remove`)\n", "key", "publish", second, *admin)
     await place.refused(1, f"{name} (0.4.0)", "key", "publish", second, "--print-call", "--from", place.admin_signer().address)
 
     status["version"] = "0.5.0"

@@ -51,7 +51,7 @@ async def test_exec_takes_a_workload_s_name(veil: Veil) -> None:
     ("line", "missing", "listing"),
     [
         ("get wl nope", "workload nope in namespace default", "workloads -n default"),
-        ("describe nope -n shop", "workload nope in namespace shop", "workloads -n shop"),
+        ("describe nope -n default", "workload nope in namespace default", "workloads -n default"),
         ("delete pod/nope", "pod nope in namespace default", "pods -n default"),
         ("exec instance/nope -- sh", "instance nope in namespace default", "instances -n default"),
         ("get node/nope", "node nope", "nodes"),

@@ -8,6 +8,7 @@ a rule of its own: a minimum fee, or one transaction at a time.
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from decimal import ROUND_DOWN, ROUND_UP, Context
 from typing import Any
 
 from veil.chain.endpoints.endpoint import is_behind, translated
@@ -118,7 +119,8 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
 
 def poor(address: str, balance_wei: int, needed_wei: int) -> VeilError:
     """Returns the error for an account that cannot pay."""
+    has, needed = Context(3, ROUND_DOWN).divide(balance_wei, 10**18), Context(3, ROUND_UP).divide(needed_wei, 10**18)
     return Refused(
-        f"{address} cannot pay for the gas: it has {balance_wei / 10**18:g} ether, and up to {needed_wei / 10**18:g} are needed",
+        f"{address} cannot pay for the gas: it has {has:f} ether, and up to {needed:f} are needed",
         hint="send ether to it",
     )

@@ -85,6 +85,7 @@ def logs(
 
 def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     """Returns the instances that ``target`` means. Raises NotFound, Forbidden."""
+    from veil.cli.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS, find
     from veil.errors import ConfigInvalid, Forbidden, NotFound
 
@@ -95,13 +96,13 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     if resource != WORKLOADS and client.find(INSTANCES, name, where):
         return [name]
     if slash and resource != WORKLOADS:
-        raise NotFound(f"there is no instance {name} in namespace {where}", hint="`veil get instances` lists them")
+        raise ObjectMissing(client, name, where, INSTANCES)
     listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
     if listed:
         return [item["metadata"]["name"] for item in listed]
     workload = client.find(WORKLOADS, name, where)
     if workload is None:
-        raise NotFound(f"there is no instance or workload {name} in namespace {where}", hint="`veil get wl,inst` lists them")
+        raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
     if any(one["reason"] == "Withheld" for one in (workload.get("status") or {}).get("conditions") or ()):
         raise Forbidden(
             f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",

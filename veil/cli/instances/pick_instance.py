@@ -12,6 +12,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
     Raises ConfigInvalid, NotFound.
     """
     from veil.cli.connection import names_of
+    from veil.cli.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, WORKLOADS
     from veil.errors import ConfigInvalid, NotFound
     from veil.types import LABEL_WORKLOAD
@@ -27,7 +28,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
             return name
         items = client.list(INSTANCES, where, labels=f"{LABEL_WORKLOAD}={name}")["items"]
         if not items and client.find(WORKLOADS, name, where) is None:
-            raise NotFound(f"there is no instance or workload {name} in namespace {where}", hint="`veil get wl,inst` lists them")
+            raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
     running = sorted((not (one.get("status") or {}).get("ready"), one["metadata"]["name"]) for one in items if _runs(one))
     if not running:
         raise NotFound(f"no instance of {name} runs", hint=f"`veil why workload/{name}` says why")

@@ -148,10 +148,11 @@ def _report(node: str, *, cordoned: bool, changed: bool) -> None:
 
 async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, cordoned: bool) -> None:
     from veil.chain.ports import NodeStatus
-    from veil.errors import NotFound
+    from veil.errors import NotFound, did_you_mean
 
     async with registry_read(directory, keystore) as (chain, projection):
         row = next((row for row in projection.nodes() if row.name == node), None)
         if row is None:
-            raise NotFound(f"there is no node {node}", hint="`veil get nodes` lists them")
+            meant = did_you_mean(node, (one.name for one in projection.nodes()))
+            raise NotFound(f"there is no node {node}", hint=f"{meant}`veil get nodes` lists them")
         await chain.set_node_status(row.peer, NodeStatus.CORDONED if cordoned else NodeStatus.ACTIVE)

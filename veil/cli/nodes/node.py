@@ -113,6 +113,8 @@ def register(output: str, keystore: "Path | str | None", directory: Path) -> Non
 
 
 async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    from veil.cli.output import print_warning
+    from veil.config import load_settings
     from veil.errors import Conflict
     from veil.identity import Identity, peer_id_text
     from veil.wire.nodes import prove_possession
@@ -131,6 +133,9 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
             )
         elif not row.proven or await chain.awaits_operator(identity.peer_id):
             await chain.prove_node(identity.peer_id, proof)
+        name = load_settings(directory).name
+        if (row is None or row.name != name) and any(one.name == name for one in projection.nodes()):
+            print_warning(f"another node is called {name}, so this one gets a suffix: set another VEIL_NODE_NAME in its node.env")
         return await registered(chain, identity.peer_id)
 
 

@@ -81,6 +81,7 @@ def _warnings(report: "Obj") -> Iterator[str]:
 @click.pass_obj
 def now(connection: NodeConnection, claim: str, output: str, timeout: str, namespace: str) -> None:
     """Run a claim's hook, copy the claim, and wait until the copy is in the repository."""
+    from veil.cli.hints import in_namespace
     from veil.client import backups
     from veil.errors import Refused
 
@@ -99,6 +100,7 @@ def now(connection: NodeConnection, claim: str, output: str, timeout: str, names
         print_warning(note)
     newest = report["items"][-1]
     if newest.get("emptied"):
-        print_warning(f"this copy is {_data(newest)}, and an older one is not: see `veil backup list pvc/{name}`")
+        see = in_namespace(f"see `veil backup list pvc/{name}`", namespace)
+        print_warning(f"this copy is {_data(newest)}, and an older one is not: {see}")
     said = printable(f"persistentvolumeclaim/{name} copied: {newest['id'][:8]} of {newest['time']}")
     click.echo(said if output == "text" else dump(report, output))

@@ -30,7 +30,9 @@ def discard(connection: NodeConnection, claim: str, output: str, namespace: str)
             hint = "stop the pods that use it, apply it again when it is gone, and discard the data then"
             raise Conflict(f"the claim {name} is still being deleted", hint=hint)
         if live["status"]["phase"] == "Bound" and not starts_empty(live):
-            raise Conflict(f"the claim {name} waits for nothing, and keeps its data", hint=f"`veil delete pvc/{name}` ends it")
+            raise Conflict(
+                f"the claim {name} waits for nothing, and keeps its data", hint=f"`veil describe pvc/{name}` shows its state"
+            )
         changed = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: live["metadata"]["uid"]}}}, where)
     said = f"persistentvolumeclaim/{name} starts without the data of an earlier claim"
     click.echo(said if output == "text" else dump(changed, output))

@@ -9,7 +9,7 @@ from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects import jsonpath
-from veil.cli.output import columns, dump, table_rows, without_notes
+from veil.cli.output import columns, dump, print_warning, table_rows, without_notes
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
 
 
 JSONPATH = "jsonpath="
+
+ALL = "workloads,instances,services,cronjobs,hpa"
+"""What `veil get all` lists. Deployments, Jobs and Pods would show the same objects again."""
 
 
 class OutputFormat(click.Choice[str]):
@@ -66,11 +69,11 @@ def get(
     """List objects.
 
     Common kinds are workloads (wl), instances (inst), services (svc), nodes (no), namespaces (ns), gitsources (gs) and placements
-    (pl).
+    (pl). `all` stands for workloads, instances, services, cronjobs and autoscalers.
     """
     from veil.errors import ConfigInvalid
 
-    wanted = names_of(words, kind_needed=True)
+    wanted = names_of((ALL,) if words == ("all",) else words, kind_needed=True)
     where = "" if all_namespaces else connection.namespace(namespace)
     if watch and len(wanted) > 1:
         raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")
@@ -180,9 +183,13 @@ def _tables(
         click.echo("\n" * bool(shown) + "\n".join(lines[1:] if no_headers else lines))
         shown += 1
     if not shown:
+        from veil.cli.missing import missing_namespace
+
         where = query.namespace
         place = f" in namespace {where}" if where and any(resource.namespaced for resource in tables) else ""
         click.echo(f"no {', '.join(resource.plural for resource in tables)}{place}", err=True)
+        if place and (missing := missing_namespace(client, where)):
+            print_warning(missing)
     return since, shown
 
 

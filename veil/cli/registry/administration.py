@@ -183,10 +183,17 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
             yield unsigned
         return
     from veil.chain.client import RegistryChain
+    from veil.errors import ConfigInvalid
     from veil.types import Address
 
     configured = keystore or settings.operator_keystore
     signer = signer_of(configured, settings.passphrase_file, default=settings.directory / "operator.key")
+    context = click.get_current_context(silent=True)
+    if context and context.meta.get(CALL_FROM) not in (None, signer.address):
+        raise ConfigInvalid(
+            f"--from needs --print-call: without it, {signer.address} would send the call",
+            hint="add --print-call, or leave out --from",
+        )
     chain = RegistryChain(settings.rpc_urls, Address(settings.contract), signer, deploy_block=settings.contract_block)
     chain.sender.limit_fees(settings.chain_fee_max_wei)
     try:

@@ -13,7 +13,7 @@ from veil.cli.connection import parse_duration
 from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import PATH, directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
-from veil.cli.registry.sealed_marks import OR_OPEN_MARKS, check_all_open_marks, check_committee_has_circuits
+from veil.cli.registry.sealed_marks import check_all_open_marks, check_committee_has_circuits
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
@@ -146,7 +146,7 @@ def _check_joint(plan: "KeyPlan", dealers: int, timeout: str) -> float:
     if not plan.seals_marks:
         raise ConfigInvalid(
             "a joint ceremony makes only epochs that seal their marks",
-            hint="leave out --open-marks and the plan's sealsMarks, or leave out --dealer",
+            hint="leave out --open-marks and the plan's sealsMarks",
         )
     if not 1 <= (patience_s := parse_duration(timeout)) <= TIMEOUT_MAX_S:
         raise ConfigInvalid(f"--timeout {timeout} is not between 1s and 24h", hint=f"the default is {TIMEOUT}")
@@ -198,7 +198,7 @@ async def _ceremony(
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
         if plan.seals_marks:
-            check_all_open_marks(directory, projection.members(), otherwise=OR_OPEN_MARKS)
+            check_all_open_marks(directory, projection.members())
         committee = read_committee(committee_file, chain.cluster, projection.members())
         check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)

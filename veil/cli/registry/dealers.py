@@ -15,10 +15,8 @@ if TYPE_CHECKING:
     from veil.store.rows import NodeRow
     from veil.wire.nodes import KeyEpoch
 
-OR_ONE_DEALER = "or hold a ceremony without --dealer, for an epoch that older nodes can use"
 
-
-def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str) -> None:
+def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
     """Raises Conflict, with the names, while a member is too old or the node in ``directory`` has not heard its version.
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
@@ -31,15 +29,15 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *, otherwise: str = "") -> None:
     """Raises Untrusted or Conflict for an epoch that some member would refuse; NodeUnavailable.
 
-    The hint ends with ``otherwise``, or else with the ceremony that makes an epoch for older nodes.
+    The hint ends with ``otherwise``. It never offers the weaker keys that older nodes could use.
     """
     from veil.wire.dealers import check_dealers, dealers_of
 
     check_dealers(projection.cluster, epoch)
     if dealers_of(epoch):
-        check_all_read_joint(directory, projection.members(), otherwise=otherwise or OR_ONE_DEALER)
+        check_all_read_joint(directory, projection.members(), otherwise=otherwise)
     elif epoch.seals_marks:
-        sealed_marks.check_all_open_marks(directory, projection.members(), otherwise=otherwise or sealed_marks.OR_OPEN_MARKS)
+        sealed_marks.check_all_open_marks(directory, projection.members(), otherwise=otherwise)
     if not epoch.has_archives:
         sealed_marks.check_committee_has_circuits(directory, projection.members(), epoch.committee, otherwise=otherwise)
 

@@ -24,7 +24,7 @@ from veil.chain.ports import Finality
 from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import registry_read
 from veil.cli.registry.dealer_names import chosen_dealers
-from veil.cli.registry.dealers import OR_ONE_DEALER, check_all_read_joint
+from veil.cli.registry.dealers import check_all_read_joint
 from veil.cli.registry.sealed_marks import check_committee_has_circuits
 from veil.config import load_settings
 from veil.dev.steps import Steps
@@ -54,7 +54,7 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         members, unfinished = projection.members(), unfinished_epoch(site.directory)
         dealers = chosen_dealers(options.dealers, members, site.identity.peer_id)
         if unfinished is None:  # a member that is away meanwhile does not stop a ceremony; `veil key publish` checks again
-            check_all_read_joint(directory, members, otherwise=OR_ONE_DEALER)
+            check_all_read_joint(directory, members)
         committee = read_committee(options.committee, site.cluster, members)
         if unfinished is None:
             check_committee_has_circuits(directory, members, committee.peers)

@@ -61,8 +61,8 @@ def lowering_warnings(before: tuple[int, ...], wanted: tuple[int, ...]) -> list[
     return warnings
 
 
-def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
-    """Returns the Node objects of the node in ``directory``. Raises NodeUnavailable, whose hint ends with ``otherwise``."""
+def nodes_known_to(directory: Path) -> list[Obj]:
+    """Returns the Node objects of the node in ``directory``. Raises NodeUnavailable."""
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import NODES
     from veil.errors import NodeUnavailable
@@ -72,7 +72,7 @@ def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
             return list(client.list(NODES)["items"])
     except NodeUnavailable as error:
         message = f"the members' versions are unknown, because the node in {directory} does not answer"
-        raise NodeUnavailable(message, hint=f"start it, {otherwise}") from error
+        raise NodeUnavailable(message, hint=f"start it: `veil node run --dir {directory}`") from error
 
 
 def check_members(directory: Path, least: tuple[int, ...]) -> None:
@@ -80,6 +80,6 @@ def check_members(directory: Path, least: tuple[int, ...]) -> None:
     from veil.errors import Conflict
 
     force = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
-    if older := older_members(nodes_known_to(directory, otherwise=force), least):
+    if older := older_members(nodes_known_to(directory), least):
         named = f"older than {'.'.join(map(str, least))}: {', '.join(older)}"
         raise Conflict(named, hint=f"update them (`veil get nodes` shows versions), {force}")

@@ -414,9 +414,9 @@ def restrict(restricted: bool | None, output: str, keystore: "Path | str | None"
 @keystore_option
 @directory_option
 def down_signers(count: int | None, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Show or set how many organisations must sign that a node is dead before its replicas start elsewhere.
+    """Show or set how many organisations must sign that a node is dead before it is marked down.
 
-    A COUNT of 0 means a majority of the organisations, but at most 3.
+    A COUNT of 0 means a majority of the organisations, but at most 3. Replicas move without a mark, when their lease ends.
     """
 
     async def act() -> int:

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -104,8 +105,9 @@ def deploy(
     from veil.channel.contract import channel_creation
     from veil.errors import ConfigInvalid
 
+    endpoints = _endpoints(rpc)
     signer = signer_of(keystore, passphrase_file)
-    chosen, endpoints = admin or signer.address, [url.strip() for url in rpc.split(",")]
+    chosen = admin or signer.address
     if voters and proposers:
         raise ConfigInvalid("--governor and --proposer exclude each other", hint="leave one out")
     warning = "" if alone or voters else _too_mighty(arbiter, chosen, proposers)
@@ -132,6 +134,17 @@ def deploy(
     _warn(warning)
     _warn(too_short(delay_s, UNBOND_PERIOD_S, RESOLVE_PERIOD_S))
     _warn("no node has a stake that the channel could take: see `veil policy stake-terms --min-stake`" if channel else "")
+
+
+def _endpoints(rpc: str) -> list[str]:
+    """Reads ``--rpc`` as a node reads VEIL_CHAIN_RPC. Raises ConfigInvalid."""
+    from veil.errors import ConfigInvalid
+    from veil.setting_values import urls
+
+    with suppress(ValueError):
+        if found := urls(rpc):
+            return list(found)
+    raise ConfigInvalid("--rpc needs URLs that begin with http:// or https://", hint="for example http://127.0.0.1:8545")
 
 
 async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:

@@ -21,7 +21,6 @@ OWN_CIRCUITS_SINCE = (0, 8, 0)
 """Evaluators run their own release's circuits from this one on. Older ones need compiled code, which no new epoch brings."""
 
 OR_OTHER_COMMITTEE = "or hold a ceremony for a committee of updated nodes. The active epoch keeps working meanwhile"
-OR_OPEN_MARKS = "or hold a ceremony with --open-marks, for an epoch that older nodes can use"
 OR_FORCE = "or give --force: older nodes then take no part in placement"
 
 
@@ -41,7 +40,7 @@ def too_old(members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: tu
     return older_members(listed, since)
 
 
-def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str) -> None:
+def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
     """Raises Conflict, with the names, while a member is too old or the node in ``directory`` has not heard its version.
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
@@ -71,9 +70,10 @@ def check_all_run(
     from veil.errors import Conflict
     from veil.wire.policy import version_text
 
-    if older := too_old(members, nodes_known_to(directory, otherwise=otherwise), since):
+    if older := too_old(members, nodes_known_to(directory), since):
         raise Conflict(
             f"{what} needs Veil {version_text(since)} or later on {where}, and these run "
             f"an older or unknown version: {', '.join(older)}",
-            hint=f"update and start them (`veil get nodes` shows versions) or remove them (`veil node remove`), {otherwise}",
+            hint="update and start them (`veil get nodes` shows versions) or remove them (`veil node remove`)"
+            + (f", {otherwise}" if otherwise else ""),
         )

@@ -51,13 +51,16 @@ class _Peer(click.ParamType["PeerId"]):
     name = "peer"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "PeerId":
-        from veil.errors import VeilError
+        from veil.errors import ConfigInvalid, VeilError
         from veil.identity import parse_peer_id
 
         try:
             return parse_peer_id(value)
         except (VeilError, ValueError) as error:
-            self.fail(f"{value!r} is not a peer ID of an Ed25519 key ({error})", param, ctx)
+            raise ConfigInvalid(
+                f"{value!r} is not a peer ID (12D3KooW…). A name is not enough here, because each node chooses its own",
+                hint="ask the node's operator for the ID that `veil node register` printed; `veil get nodes -o json` has all IDs",
+            ) from error
 
 
 class _Ether(click.ParamType[int]):

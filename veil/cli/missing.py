@@ -1,0 +1,39 @@
+"""Reports that an object or a namespace does not exist, and finds the name that the user may have meant."""
+
+from contextlib import suppress
+
+from veil.client.blocking import BlockingClient
+from veil.client.kinds import NAMESPACES, Resource
+from veil.errors import NotFound, VeilError, did_you_mean
+
+
+class ObjectMissing(NotFound):
+    """No object of ``kinds`` has the name. ``namespace`` is empty for kinds that have none."""
+
+    def __init__(self, client: BlockingClient, name: str, namespace: str, *kinds: Resource, hint: str = "") -> None:
+        where, option = (f" in namespace {namespace}", f" -n {namespace}") if namespace else ("", "")
+        super().__init__(
+            f"there is no {' or '.join(one.kind.lower() for one in kinds)} {name}{where}",
+            hint=hint or f"`veil get {','.join(one.plural for one in kinds)}{option}` lists them",
+        )
+        self._client, self._name, self._namespace, self._kinds = client, name, namespace, kinds
+
+    def better_hint(self) -> str:
+        """Returns the hint with the nearest name. Only this method asks the node: commands expect most of these errors."""
+        with suppress(VeilError), self._client as client:
+            if names := [name for kind in self._kinds for name in _names(client, kind, self._namespace)]:
+                return did_you_mean(self._name, names) + self.hint
+            return missing_namespace(client, self._namespace) or self.hint
+        return self.hint
+
+
+def missing_namespace(client: BlockingClient, namespace: str) -> str:
+    """Returns a sentence if the node knows no such namespace. It is empty otherwise, and if the node does not answer."""
+    with suppress(VeilError):
+        if namespace not in ("", "default") and namespace not in (names := _names(client, NAMESPACES, "")):
+            return f"there is no namespace {namespace}: {did_you_mean(namespace, names)}`veil get namespaces` lists them"
+    return ""
+
+
+def _names(client: BlockingClient, kind: Resource, namespace: str) -> list[str]:
+    return [row["object"]["metadata"]["name"] for row in client.list(kind, namespace, table=True)["rows"]]
