@@ -1,5 +1,7 @@
-"""What child processes have in common: what they know of their parent's environment, and for those that answer by a pipe a clean
-way out, no core dumps, an end when the parent ends."""
+"""Sets up child processes: which variables they inherit and, for those that answer by a pipe, how they end.
+
+Those exit cleanly, write no core dumps, and end when their parent ends.
+"""
 
 import ctypes
 import functools

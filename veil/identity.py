@@ -1,4 +1,4 @@
-"""A node's and a user's keys: who signs, who can be sealed to.
+"""Holds the keys with which a node or a user signs, and opens what is sealed to it.
 
 One Ed25519 key is the libp2p identity and the registry's ``bytes32 peerID``; the X25519 key for sealing is derived from it
 (RFC 7748 birational map, libsodium ``crypto_sign_ed25519_pk_to_curve25519``). The operator's secp256k1 key pays for

@@ -1,4 +1,4 @@
-"""Writes log records with others' text made harmless (:mod:`veil.printable`). Commands that keep no log do without it."""
+"""Formats log records, and escapes control characters in them (:mod:`veil.printable`). Only commands with a log import it."""
 
 import logging
 from types import TracebackType

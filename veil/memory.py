@@ -1,4 +1,4 @@
-"""How a process that runs for weeks keeps little memory, and looks through it rarely.
+"""Keeps the memory of a long-running process small, and its garbage collections rare.
 
 glibc gives each thread a heap of its own, and a heap keeps what it once needed: a node that had read one key epoch held 77 MB for
 nothing. These settings are the process's own (mallopt), so that they hold however it was started; another C library ignores

@@ -1,4 +1,4 @@
-"""What a node counts while it works, beside what its objects say (:mod:`veil.api.metrics.exposition`).
+"""Defines the metrics that a node counts while it works. :mod:`veil.api.metrics.exposition` adds those of its objects.
 
 One process is one node, so that these are the process's, as its log is: whoever does something counts it here. No label names
 another member: each decision tells a little of who has room, and counts by member would add it up for whoever reads them.

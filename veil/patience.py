@@ -1,4 +1,4 @@
-"""Deadlines in the time that this process has had, which what moves gives anew.
+"""Provides deadlines that do not count the time in which this process was stalled, and that progress renews.
 
 On a machine with far more work than processors a process stands still for seconds, again and again. Its clock runs on, answers
 lie unread, and a deadline by that clock says of others what is true of this process. So here a second counts once the event loop

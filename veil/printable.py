@@ -1,4 +1,4 @@
-"""Text of others for people's eyes: in logs and on terminals it says what it says, and does nothing.
+"""Escapes untrusted text, so that it cannot control a terminal or forge a line of a log.
 
 A sign that moves the cursor, sets a title or turns the direction of writing is written as Python's ``repr`` writes it. So is the
 end of a line: what follows it could pass for a line of Veil's own.

@@ -1,4 +1,4 @@
-"""The proxy that requests to the outside go through, as HTTPS_PROXY, HTTP_PROXY and NO_PROXY say (and their lower-case forms)."""
+"""Finds the proxy for a request to the outside, from HTTPS_PROXY, HTTP_PROXY and NO_PROXY (and their lower-case forms)."""
 
 from ipaddress import ip_address
 from urllib.parse import urlsplit

@@ -1,4 +1,4 @@
-"""The terminal of whoever runs `veil`: of what is printed there, only Veil's own colours have an effect.
+"""Filters what `veil` prints to a terminal: of all control sequences, only Veil's own colours have an effect.
 
 Names, labels, addresses, reasons and messages are others' words, and they are printed in a hundred places. So all text passes
 here, whatever prints it. Logs and the output of commands in containers are bytes, and go by as they are.

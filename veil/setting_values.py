@@ -1,4 +1,4 @@
-"""What the text of a setting stands for. Each function raises ValueError with what it must be."""
+"""Parses the values of settings. Each function raises a ValueError that says what the value must be."""
 
 import re
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Rounds as OpenTelemetry's spans. Imported by nodes that have a collector, and by nobody else.
+"""Exports placement rounds as OpenTelemetry spans. Only a node that has a collector imports this module.
 
 A round's id has as many bytes as a trace's, and is it. So each member tells its own collector of its own part, no request between
 members carries anything for it, and two organisations that wish to can lay their spans of one round side by side: the

@@ -1,4 +1,4 @@
-"""Placement rounds as traces, for an OpenTelemetry collector that the operator names. Without one nothing is imported or sent.
+"""Sends placement rounds as traces to the operator's OpenTelemetry collector. Without one nothing is imported or sent.
 
 Like what is counted (:mod:`veil.metrics`), they are the process's: whoever ends a round tells it here.
 """

@@ -1,4 +1,4 @@
-"""The words of the house as types.
+"""Defines the types that all packages share: identifiers, digests, clocks and randomness.
 
 A bare ``bytes`` or ``int`` says nothing; these say what it is, how long it is and in which unit. Time and randomness are
 Protocols, so that whatever depends on them can be tested with virtual time and a printed seed.

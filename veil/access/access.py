@@ -1,4 +1,4 @@
-"""Whether a node or an account may read something, by the registry as this node reads it at that moment."""
+"""Decides whether a node or an account may read something, by this node's current view of the registry."""
 
 from collections.abc import Collection
 

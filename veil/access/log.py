@@ -1,4 +1,4 @@
-"""Who did what on this node: a line of JSON for each, in the form of Kubernetes' audit log, so that its tools read it.
+"""Writes the access log: a line of JSON for each action, in the form of Kubernetes' audit log, so that its tools read it.
 
 It has who asked, from where, for what, and how that ended. It never has what was said: no body, no command's words, no query.
 """

@@ -1,4 +1,4 @@
-"""Who may read what, for everything that a node answers: one table, which the manual shows as it is here.
+"""Lists which party may read each thing that a node serves. The manual's table is generated from this one.
 
 READERS has what there is to read, and which parties read it. The other tables say of each question, by its name, what its answer
 tells: a request of another node, a path of the API, a kind of object and its subresources. What is in none of them is refused.

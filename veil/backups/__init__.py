@@ -1,1 +1,1 @@
-"""Copies of one directory, made, listed and restored by restic. :mod:`veil.backups.engine` is where to begin."""
+"""Makes, lists and restores the backups of a directory with restic. Begin with :mod:`veil.backups.engine`."""

@@ -1,4 +1,4 @@
-"""Makes a copy, proves it, and only then forgets older ones. A failure at any step leaves all older copies as they were."""
+"""Makes a backup, verifies it, and only then forgets older ones. A failure at any step leaves the older ones as they were."""
 
 import asyncio
 import contextlib

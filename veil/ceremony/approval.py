@@ -1,4 +1,4 @@
-"""The end of a joint ceremony: each dealer makes the same draft of the epoch, and signs it.
+"""Ends a joint ceremony: each dealer makes the same draft of the epoch, and signs it.
 
 The epoch names every blob by its digest, so one signature covers the keys, the circuits and each member's boxes.
 """

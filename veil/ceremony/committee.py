@@ -1,4 +1,4 @@
-"""A committee file: who is to hold shares, and whether their evaluators can agree bit for bit.
+"""Reads a committee file, which names the holders of key shares, and checks that their evaluators can agree bit for bit.
 
 Each member's entry is a report that its own node signed. A ceremony is refused before it begins when too few members share a
 determinism class, because members of different classes can never check each other's evaluations.

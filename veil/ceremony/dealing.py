@@ -1,4 +1,4 @@
-"""A whole key ceremony, from its plan to the files that are to be published."""
+"""Runs a whole key ceremony, from its plan to the files that are to be published."""
 
 from contextlib import AbstractContextManager
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""What an administrator of keys does on the chain: announce an epoch, let it take over, retire one.
+"""Announces, activates and retires key epochs on the chain, for an administrator of keys.
 
 The *active* epoch, which rounds use, is the oldest that is not retired; a newer one is *prepared* by all nodes meanwhile. An
 epoch is activated by retiring those before it, in one transaction that all nodes read from the chain.

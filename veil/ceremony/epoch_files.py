@@ -1,4 +1,4 @@
-"""What a ceremony leaves behind: a directory that holds a key epoch's blobs, and which of them is the epoch itself.
+"""Writes and reads a ceremony's result: a directory with a key epoch's blobs, which says which blob is the epoch itself.
 
 Nothing in it is secret: shares are sealed to their members, the key is gone. It can be copied to any machine, and is
 published from one whose node then has all blobs.

@@ -1,4 +1,4 @@
-"""What a key ceremony is to make, as its file says: mode, threshold, circuits, sizes."""
+"""Reads a key plan, the file that gives a ceremony its mode, threshold, circuits and sizes."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path

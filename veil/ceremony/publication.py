@@ -1,4 +1,4 @@
-"""A key epoch between the dealer's result and what is published: a KeyEpoch and blobs, by digest; and the way back."""
+"""Converts between a dealer's result and its published form: a KeyEpoch, and the blobs that it names by digest."""
 
 from collections.abc import Mapping, Sequence
 from typing import Literal

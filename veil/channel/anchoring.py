@@ -1,4 +1,4 @@
-"""One root on the chain every ten minutes: where every ledger ends. Any member sends it, and the others look at it.
+"""Records the heads of all ledgers on the chain, as one root every ten minutes. Any member sends it, and the others check.
 
 It keeps home nodes from showing an old state to somebody who was away: a ledger that ended later under an anchor is asked for
 until it is found. Any member can anchor junk, or an old state. So an anchor never replaces those before it: a node reads all that

@@ -1,4 +1,4 @@
-"""Who may write in a namespace and who signs for it, as of a block: the same answer for every reader, whenever it asks.
+"""Says which accounts may write in a namespace and which nodes sign for it, as of a block. All readers get the same answer.
 
 An operator signs with one node for each namespace, the first of its home nodes: two nodes that know nothing of each other could
 sign for different updates, and that takes the stake of both. So operators are counted, not nodes. An operator can hand its nodes

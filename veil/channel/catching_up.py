@@ -1,4 +1,4 @@
-"""Ledgers from other members: for a node that was away, is new, or missed an update.
+"""Fetches ledgers from other members, for a node that was away, is new, or missed an update.
 
 A ledger is read whole, as it is now; the updates on the way there are not needed, because the newest one is of the whole state.
 Nothing of it is believed before a majority of the home nodes has signed for that update.

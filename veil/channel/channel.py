@@ -1,4 +1,4 @@
-"""All parts of a node's channel, put together, and the work that comes again and again."""
+"""Assembles the parts of a node's state channel, and runs their periodic work."""
 
 import asyncio
 import logging

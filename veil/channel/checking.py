@@ -1,4 +1,4 @@
-"""Whether an update counts: a reader's own look at its signatures, and at who may sign.
+"""Verifies an update of a ledger: its signatures, and the signers' right to sign.
 
 Rights and home nodes are those of the update's block. What is older than this node can tell (an hour of the chain) counts by
 receipts of the present home nodes: they looked at its writer when they signed, and every one of them signs for the newest

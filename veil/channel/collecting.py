@@ -1,4 +1,4 @@
-"""Receipts for an update: from the first home node that is alive, then from the others at once, until a majority has signed.
+"""Collects a majority's receipts for an update: from the first home node that is alive, then from the others at once.
 
 Whoever finds that another update took the number helps that one through first. So nothing waits for a writer that has ended,
 and home nodes never stand half against half for longer than one of them is away.

@@ -1,4 +1,4 @@
-"""The channel's contract: one root every ten minutes, and the stake of who signed for two updates with one number."""
+"""Calls the channel's contract, which records a root every ten minutes and slashes signers of conflicting updates."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""From what is wanted of objects to the update that says it, and back: whether an update's rows are what they should be. Pure.
+"""Drafts a ledger's update from changes to objects, and checks the rows of another node's draft. Pure.
 
 Writer and home nodes compute rows by the same function from what each sees, so that a home node signs only for what was made of
 the newest state.

@@ -1,5 +1,7 @@
-"""Receipts that exclude each other: proof that an operator signed for two updates with one number. The contract takes its stake
-for it, also a stake that comes later. A node reports each fork once."""
+"""Detects forks: two receipts which prove that an operator signed two updates with one number.
+
+The contract takes its stake for that, also a stake that comes later. A node reports each fork once.
+"""
 
 import logging
 from collections import OrderedDict

@@ -1,4 +1,4 @@
-"""Which numbers an object's generations have where there is a channel.
+"""Numbers an object's generations in a cluster that has a state channel.
 
 Two accounts can change one object at the same moment, one on the chain and one in the channel, before either has seen the
 other. Both would take the next number, and replicas of two templates would have one name. So the channel takes even numbers and

@@ -1,4 +1,4 @@
-"""What a home node signs: that it has stored an update, and that it signs for no other one with its number.
+"""A home node signs a receipt for an update: it has stored the update, and signs no other one with that number.
 
 It looks at everything itself: that the writer may write, that the update is what the newest state makes of it, that its number is
 free. The signature is made after the update is on disk here. A node that ends in between signs for the same one again when it is

@@ -1,4 +1,4 @@
-"""The ledgers of this node: in memory, in ``channel.db`` and in the projection, always the same."""
+"""Keeps this node's ledgers consistent in memory, in ``channel.db`` and in the projection."""
 
 import logging
 from collections.abc import Callable, Iterable

@@ -1,4 +1,4 @@
-"""Who of a namespace's home nodes signs now, as this node sees the chain and the mesh."""
+"""Says which of a namespace's home nodes sign updates now, as this node sees the chain and the mesh."""
 
 from veil.channel.authority import Authority, Seat
 from veil.mesh.ports import Mesh, PeerState

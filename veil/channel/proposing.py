@@ -1,4 +1,4 @@
-"""This node's own changes: what comes for one namespace at the same moment is one update."""
+"""Proposes this node's own changes. Simultaneous changes in one namespace become one update."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""What whoever asked for a write should know of how it went, beside its result: from deep below to the API's answer."""
+"""Collects the warnings that arise during a write, so that the API can add them to its answer."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""Back to the chain: changes by transactions, of objects that the channel has changed since.
+"""Writes an object by a transaction after the state channel has changed it.
 
 The registry counts generations one by one, and the higher one counts. So a transaction first fills the generations that the
 channel used, with nothing in them, and the object's template comes back under the number that it has: replicas that run are

@@ -1,5 +1,4 @@
-"""What accounts sign in the channel: EIP-712 messages of its contract, so that the EVM can judge two receipts that exclude each
-other."""
+"""Defines the EIP-712 messages that accounts sign in the channel, so that its contract can judge conflicting receipts."""
 
 from functools import lru_cache
 from typing import Any

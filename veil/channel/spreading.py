@@ -1,4 +1,4 @@
-"""A new update on its way to every member. Who misses it finds out when it compares its ledgers with another member's."""
+"""Sends a new update to every member. A member that misses it finds out when it compares its ledgers with another's."""
 
 import asyncio
 import logging

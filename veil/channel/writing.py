@@ -1,4 +1,4 @@
-"""How a node writes objects in a cluster with a channel: through home nodes, and by transactions where that does not do."""
+"""Writes objects in a cluster with a state channel: through home nodes where it can, and by transactions otherwise."""
 
 import logging
 

@@ -1,4 +1,4 @@
-"""Implements `veil key consent` and `veil key accept`: an operator's word on a key epoch (:mod:`veil.node.epochs.gate`)."""
+"""Implements `veil key consent` and `veil key accept`: an operator agrees to a key epoch (:mod:`veil.node.epochs.gate`)."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""`veil`: finds the verb, runs it, says in one line what went wrong and in another what to do.
+"""Runs `veil`: finds the command, runs it, and prints an error as one line and a hint.
 
 Modules of verbs are imported when their verb is used: `veil` is started often, and most of Veil is not needed for most of it.
 Exit codes are those of the error (:mod:`veil.errors`): 1 for what the user gave, 2 for a part that is down, 3 for something

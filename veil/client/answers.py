@@ -1,4 +1,4 @@
-"""Answers of the API as values: Kubernetes Status documents into errors of the house, watch lines into events.
+"""Parses the API's answers: Kubernetes Status documents into Veil's errors, and the lines of a watch into events.
 
 The server writes the class of an error into ``reason`` (:mod:`veil.api.status`); whatever has no class here (a proxy, a
 newer server) is told apart by its HTTP code.

@@ -1,4 +1,4 @@
-"""Connections to a node's API on which an answer may take as long as the node is there.
+"""Opens connections to a node's API that wait for a slow answer as long as the node is alive.
 
 What a write takes is up to other members and the chain: on a busy machine that is minutes, and says nothing of the node. So a
 client that has heard nothing for a while asks the node for a sign of life on another connection, and waits on if it gets one.

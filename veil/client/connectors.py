@@ -1,4 +1,4 @@
-"""How clients on asyncio connect to a node's API: soon or not at all, though a busy node takes its time for the handshake."""
+"""Connects asyncio clients to a node's API, with a short deadline for the connection and a longer one for the handshake."""
 
 import socket
 

@@ -1,4 +1,4 @@
-"""A command in a container, spoken with over a WebSocket: the client's side of Kubernetes' v5.channel.k8s.io."""
+"""Runs a command in a container over a WebSocket: the client's side of Kubernetes' v5.channel.k8s.io."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""One connection to a port of an Instance, over a WebSocket: the client's side of Kubernetes' v5.channel.k8s.io."""
+"""Forwards one connection to an Instance's port over a WebSocket: the client's side of Kubernetes' v5.channel.k8s.io."""
 
 import asyncio
 import contextlib

@@ -1,1 +1,1 @@
-"""The console: pages for people, served on this machine's loopback, with the node's API behind them (`veil ui`)."""
+"""Serves the web console (`veil ui`) on this machine's loopback, in front of the node's API."""

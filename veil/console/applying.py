@@ -1,4 +1,4 @@
-"""Manifests as text: checked here as `veil apply` does, and nothing is sent before all are valid; and objects to be changed."""
+"""Applies manifests from the console's editor once all pass the checks of `veil apply`, and gives objects as text to edit."""
 
 import msgspec
 from aiohttp import web

@@ -1,4 +1,4 @@
-"""What keeps other pages out of the console: those of other sites, and those that workloads publish on this machine.
+"""Refuses requests from other web pages: those of other sites, and those that workloads publish on this machine.
 
 Each rule names what it is against. Browsers say by themselves where a request comes from (``Sec-Fetch-…``, ``Origin``), and no
 page can change that; what says nothing is no browser, and still needs a session.

@@ -1,4 +1,4 @@
-"""All that a tab follows, watches and logs, over one WebSocket.
+"""Carries all watches and logs of one browser tab over one WebSocket.
 
 Browsers give a host six connections for all tabs together, and a watch holds one: with six of them no page gets an answer any
 more. Here each has a connection of its own to the node, which gives as many as are wanted.

@@ -1,4 +1,4 @@
-"""How people come in where no command lets them in: what the page offers, and what proves who somebody is."""
+"""Defines how people sign in to a console that `veil ui` did not open: the methods that the page offers, and their proofs."""
 
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol

@@ -1,4 +1,4 @@
-"""The console's files: read once, and served by exactly their names."""
+"""Reads the console's static files once, and serves each by exactly its name."""
 
 from functools import cache
 from pathlib import Path

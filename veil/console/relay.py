@@ -1,4 +1,4 @@
-"""The node's API for the console's pages: requests and commands pass through as they are."""
+"""Passes the requests and commands of the console's pages to the node's API, unchanged."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""The console: its pages, the login, and the node's API for whoever has one.
+"""Serves the console: its pages, its login, and the node's API for users who have signed in.
 
 `veil ui` serves it on the loopback of somebody's machine, and a node to all who reach it (:mod:`veil.node.access.console`). What
 differs is how people come in.

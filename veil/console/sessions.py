@@ -1,4 +1,4 @@
-"""Who may use the console: a proof becomes a session, and a session has two halves.
+"""Keeps the console's sessions. Each has two halves, a cookie and a header, and a request needs both.
 
 Cookies know no ports. A browser sends the console's to every other program of the same host, and the published ports of workloads
 are such programs. So the cookie is one half. The page keeps the other for its own origin, which no other port is, and sends it as

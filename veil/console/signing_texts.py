@@ -1,4 +1,4 @@
-"""What wallets sign to get in: a text of EIP-4361, which wallets know and compare with the page that asks.
+"""Writes the EIP-4361 text that a wallet signs to log in. Wallets compare it with the page that asks.
 
 Anybody may ask for one, so nothing is kept of those that were given: a text's nonce holds all that differs between two texts, and
 a proof that this process made it. Each is good once, at the host that it names. https://eips.ethereum.org/EIPS/eip-4361

@@ -1,4 +1,4 @@
-"""The node behind the console: asked with the kubeconfig's token and certificate authority, which no browser has."""
+"""Sends the console's requests to its node, with the kubeconfig's token and certificate authority, which no browser has."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -1,4 +1,4 @@
-"""The user's way in: the cluster's kubeconfig, and whether it is the one that `veil` finds by itself."""
+"""Writes a development cluster's kubeconfig, and says whether `veil` finds it by default."""
 
 import os
 from pathlib import Path

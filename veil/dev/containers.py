@@ -1,4 +1,4 @@
-"""The containers of a stopped node: ended in their own time, and what they have on the machine outside their node's directory.
+"""Stops the containers of a stopped node gracefully, and removes what they have outside the node's directory.
 
 How a container ended here is not to count: it was the machine that went away, and its replica goes on when the node is back. So
 whoever would note the end (a shim, for plain processes) is gone before it, or forgets it.

@@ -1,4 +1,4 @@
-"""Taking a development cluster down without a trace."""
+"""Removes a development cluster without a trace."""
 
 import asyncio
 import shutil

@@ -1,4 +1,4 @@
-"""The ceremony of a development cluster: its first nodes are the committee, a majority of which decrypts."""
+"""Holds the key ceremony of a development cluster. Its first nodes are the committee, a majority of which decrypts."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

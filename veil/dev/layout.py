@@ -1,4 +1,4 @@
-"""Where a development cluster keeps its things, and what it remembers of what it started.
+"""Names the files of a development cluster, and records the processes that it started.
 
 ``cluster.json`` is written after every process that was started, so that `veil dev down` finds all of them however far
 `veil dev up` came. A process is known by its pid AND its start time: a pid that was given to another process since is left

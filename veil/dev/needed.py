@@ -1,4 +1,4 @@
-"""What a development cluster needs of its machine. Looked for before anything is made, and what is missing is named together."""
+"""Checks a machine before a development cluster is made on it, and reports all that is missing at once."""
 
 from collections.abc import Callable
 from pathlib import Path

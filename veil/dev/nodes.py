@@ -1,4 +1,4 @@
-"""One node of a development cluster: its containerd, its process, and when it is ready."""
+"""Starts one node of a development cluster with its containerd, and says when the node is ready."""
 
 import asyncio
 import socket

@@ -1,4 +1,4 @@
-"""Starting processes that outlive the command, and ending exactly those."""
+"""Starts processes that outlive the command, and ends exactly those."""
 
 import contextlib
 import os

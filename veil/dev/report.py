@@ -1,4 +1,4 @@
-"""What happened to a workload, looked at from the outside: its leaves on chain, and what each party was given.
+"""Reports how a workload was placed: its entries on the chain, and what each party received.
 
 The chain is read by a bare ``eth_getLogs``, not through the node's own view of it.
 """

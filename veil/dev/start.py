@@ -1,4 +1,4 @@
-"""Bringing back what does not run of a development cluster: after `veil dev stop`, a kill, a power cut or a reboot."""
+"""Restarts the stopped parts of a development cluster: after `veil dev stop`, a kill, a power cut or a reboot."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""What a development cluster consists of, for people and for scripts."""
+"""Shows the parts of a development cluster, for people and for scripts."""
 
 import json
 import sys

@@ -1,4 +1,4 @@
-"""Progress of long work: one line a step, with how long it took."""
+"""Prints the progress of long work: one line for each step, with its duration."""
 
 import sys
 import time

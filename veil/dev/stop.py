@@ -1,4 +1,4 @@
-"""Stopping a development cluster so that `veil dev start` brings it back.
+"""Stops a development cluster so that `veil dev start` brings it back.
 
 Nodes end first: then nobody sees containers end, and no replica is placed anew. The chain ends last, when nobody writes to it
 any more.

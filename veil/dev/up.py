@@ -1,4 +1,4 @@
-"""Bringing a development cluster up, step by step; each step uses what an operator of a real cluster would use."""
+"""Creates a development cluster step by step. Each step uses what an operator of a real cluster would use."""
 
 import asyncio
 import hashlib

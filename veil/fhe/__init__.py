@@ -1,0 +1,1 @@
+"""Computes on encrypted figures with fully homomorphic encryption: keys, circuits, evaluation and threshold decryption."""

@@ -1,4 +1,4 @@
-"""Marks whose an object is, by a label that a GitSource puts on what it applies.
+"""Labels each object with the GitSource that applied it.
 
 Labels are on a public chain, so the mark names neither the source nor its repository. It is bound to the object as well: copied
 to another object it says nothing. It confirms that an object of the inventory is still the source's, and is not enough by itself.

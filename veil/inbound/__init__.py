@@ -1,1 +1,1 @@
-"""Connections to this node from callers that it does not know yet."""
+"""Accepts connections from callers that have not authenticated yet."""

@@ -1,4 +1,4 @@
-"""The port of a web application that anybody can connect to.
+"""Listens for a web application at a port that strangers can connect to.
 
 A TLS connection costs the node some 250 KiB, and a millisecond of its processor, before its caller has said a word. So
 connections are admitted by address, have to ask something soon, and are few until a request on them proves whose they are

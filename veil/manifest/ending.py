@@ -1,4 +1,4 @@
-"""Says which workloads are to end, as a Kubernetes Job does, and what is kept of how one ended.
+"""Says which workloads run to completion, as a Kubernetes Job does, and what is kept of their outcome.
 
 The record is in the workload's public part on the chain. Without it no node would know after the node that did the work has left,
 and the next coordinator would have it done again.

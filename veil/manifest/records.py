@@ -1,4 +1,4 @@
-"""Says what of an object's status is anchored with it, for the node that acts next."""
+"""Says which parts of an object's status are stored on the chain, for the home node that acts next."""
 
 from veil.manifest import git_sources, steering
 from veil.manifest.ending import RECORD

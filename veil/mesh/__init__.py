@@ -1,4 +1,4 @@
-"""The mesh: who is alive, bytes to peers, contents by digest.
+"""Connects the nodes peer to peer: it detects failures, carries requests, and fetches contents by their digest.
 
 :class:`veil.mesh.ports.Mesh` is what the rest of Veil uses; :class:`veil.mesh.client.LibP2PMesh` is it over libp2p,
 :class:`tests.doubles.mesh.network.FakeNetwork` hands out ones for tests. These run on asyncio, in the node.

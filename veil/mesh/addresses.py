@@ -1,4 +1,4 @@
-"""Where nodes of the mesh are: multiaddrs as people write them, and which of them others are told.
+"""Parses the multiaddrs of nodes, and chooses those that a node announces.
 
 A node binds addresses of its machine and tells others some that they can dial. These are the same only on a machine whose
 address everybody reaches: a wildcard stands for the addresses of all interfaces, and behind NAT or in most clouds others know the

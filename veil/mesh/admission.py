@@ -1,4 +1,4 @@
-"""Who may begin a handshake: decided by address, before a byte is read.
+"""Decides by a caller's address whether it may begin a handshake, before a byte is read.
 
 A handshake costs milliseconds of CPU and nobody is known before its end, so what is limited is handshakes that lead to nothing:
 each takes a token of its address and one of all together, and a handshake of a registered peer gives both back. Peers behind one

@@ -1,4 +1,4 @@
-"""Contents by their SHA-256, one file each, in a directory that a node and its meshd share.
+"""Stores contents by their SHA-256, one file each, in a directory that a node and its meshd share.
 
 A content is written under a temporary name, verified, made durable and then renamed: a file under its digest's name is
 whole. It is verified again on every read, because disks lie too. The calls block; callers use a thread for what is large or

@@ -1,4 +1,4 @@
-"""What one peer or address may use: so much at once, and so much a second after that."""
+"""Limits the rate of each peer or address with a token bucket."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""A record of everything that receivers are given: for audits that look for what must not be there.
+"""Records everything that other nodes are sent, for audits that search it for leaks.
 
 Twice, by both processes into one file: as libp2p gets them (before Noise, after sealing), and, with ``opened:`` before the
 protocol, as the receiver has them once it has opened what was sealed to it. What is sealed to somebody else stays sealed in

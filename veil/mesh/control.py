@@ -1,4 +1,4 @@
-"""What a node and its meshd say to each other over their socket.
+"""Defines the messages between a node and meshd, its child process for the mesh.
 
 Each message is a head and a payload, either of which may be empty but not absent. Calls carry a number that their answer
 repeats. Blobs do not pass here: both sides share the directory they are kept in.

@@ -1,4 +1,4 @@
-"""Changes of membership handed to whoever asked to see them.
+"""Delivers changes of membership to their subscribers.
 
 A subscription begins when it is asked for, not when it is first read, so that nothing between the two is missed. A reader
 that falls behind loses its oldest changes, never the newest: the state that counts is the last one, and ``members()`` has it.

@@ -1,4 +1,4 @@
-"""How messages and what follows them are laid out in a stream, between peers and between a node and its meshd.
+"""Frames messages and their payloads in a stream, between peers and between a node and its meshd.
 
 Between peers: 4 bytes of length, a head; then as many payload bytes as the head says. Between parent and child the payload's
 length stands before the head, since any message there may have one.

@@ -1,4 +1,4 @@
-"""The addresses of this machine that others may reach it at."""
+"""Finds the addresses at which other machines may reach this one."""
 
 import socket
 from collections.abc import Iterator

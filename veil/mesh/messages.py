@@ -1,4 +1,4 @@
-"""Every message that one meshd gives to another.
+"""Defines every message that one node's meshd sends to another's.
 
 Claims about who is alive are signed by their author, because they are passed on by others; the frames that carry them are
 not, because Noise already says who sent them. Heads announce the sizes of what follows, so that a reader can refuse before

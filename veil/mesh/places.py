@@ -1,4 +1,4 @@
-"""The chain names the node that has a claim's data by a place. These functions find the member at a place."""
+"""Finds the member that has a claim's data from its *place*, the short name that the chain has for that node."""
 
 from veil.mesh.ports import Member, Mesh, PeerState
 from veil.types import PeerId

@@ -1,4 +1,4 @@
-"""What Veil asks of the mesh: bytes to peers, who is alive, contents by digest. Knows nothing of FHE or workloads."""
+"""Defines the mesh's interface: requests to peers, their liveness, contents by digest. Knows nothing of FHE or workloads."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass

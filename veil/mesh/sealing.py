@@ -1,4 +1,4 @@
-"""Requests and replies under seal, so that the transport, and the process that runs it, see only sizes.
+"""Encrypts requests and replies from node to node, so that the transport and its process see only sizes.
 
 Inside the seal, before the payload, stands a head that says what it is for: a request cannot be taken to another protocol
 or be passed on as another peer's, a reply answers exactly one request. Who sent it is vouched for by Noise.

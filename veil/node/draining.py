@@ -1,4 +1,4 @@
-"""A node's own people can rid it of what it runs: all of it moves to other nodes, or one replica ends.
+"""Drains a node for its operator, so that its replicas move to other nodes, or evicts a single replica.
 
 A cordoned node is emptied one replica after the other, for as long as a user asks for it, and any node outside its hours.
 Placement does the moving: a replica runs on here until another node is ready to take it over. This decides whose turn it is. A

@@ -1,4 +1,4 @@
-"""What this node offers to the workloads of every namespace, as its operator's settings say."""
+"""Reads from the operator's settings what this node offers to the workloads of every namespace."""
 
 from veil.agent.machine.consent import Consent
 from veil.agent.plan.runtime_classes import RuntimeClasses

@@ -1,4 +1,4 @@
-"""A node that starts waits for what is away: it outlives its chain and its runtime, and need not start after them."""
+"""A starting node waits for its chain and its container runtime, so the three can start in any order."""
 
 import asyncio
 import logging

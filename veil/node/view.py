@@ -1,4 +1,4 @@
-"""Shows placement the cluster: the projection, with the key epoch and the home nodes that only the node knows."""
+"""Gives placement its view of the cluster: the projection, and the key epoch and home nodes that only the node knows."""
 
 import logging
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""The registry knows objects by hashes of their names, and so do its errors. People know the names."""
+"""Puts the names of objects into the registry's errors, which have only their hashes."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""Drops contents that objects named before: sealed parts that only home nodes read, and annexes. No node reads the old ones.
+"""Deletes the sealed parts for home nodes, and the annexes, of an object's former versions. No node reads them.
 
 Each member forgets its own copies. It waits a while, for nodes that are behind the chain and for blocks that are taken back.
 """

@@ -1,4 +1,4 @@
-"""Repeats a write that another one overtook, as Kubernetes' server does: home nodes write objects too, at any moment.
+"""Retries a write that lost a race with another, as Kubernetes' server does: home nodes write objects too, at any moment.
 
 Each try starts from the stored object. A request that names a resourceVersion is then refused, as it should be.
 """

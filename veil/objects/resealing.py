@@ -1,4 +1,4 @@
-"""Seals anew what only home nodes read when a namespace gets another home node, which could else neither read nor use it."""
+"""Seals a namespace's secret parts again when it gets another home node, which could otherwise not read them."""
 
 import logging
 from collections.abc import Awaitable, Callable

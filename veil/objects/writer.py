@@ -1,4 +1,4 @@
-"""Anchors a valid object: seals it, stores its parts on other members, signs, and waits.
+"""Writes a valid object to the chain: seals it, stores its parts on other members, signs, and waits.
 
 The order is what makes it safe. Contents are on another member before the chain names them. An update is anchored before its
 demand, because a demand that a refused update left behind would take the place of the one that still holds; a new object has

@@ -1,1 +1,1 @@
-"""Connections that this node makes because somebody other than its operator named the other end."""
+"""Makes and restricts connections to servers that a party other than the node's operator has named."""

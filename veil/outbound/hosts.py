@@ -1,4 +1,4 @@
-"""Which servers a node connects to because a GitSource, an image's name or a registry's answer says so.
+"""Decides which servers a node may connect to for a GitSource, an image's name or a registry's answer.
 
 The author of a manifest need not be let into the networks of the node that acts on it. A name is resolved once, and the
 connection goes to an address that was allowed: asked again, the name's server could give another one.

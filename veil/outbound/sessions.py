@@ -1,4 +1,4 @@
-"""HTTP to servers that somebody other than the operator named: every connection goes to an address that :class:`Hosts` admits."""
+"""Speaks HTTP to servers that another party has named. Every connection goes to an address that :class:`Hosts` admits."""
 
 import socket
 import ssl

@@ -1,4 +1,4 @@
-"""Collects what is to go to one place while the last request to it is under way: a request costs far more than a message.
+"""Batches the messages for one receiver while a request to it is under way: a request costs far more than a message.
 
 The first item can go at once, so that an idle node loses no time. The busier both ends are, the more items share a request.
 """

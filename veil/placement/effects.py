@@ -1,4 +1,4 @@
-"""Defines what the machines of a round ask for: whatever leaves this process or takes time.
+"""Defines the effects that a round's state machines return: all that leaves this process or takes time.
 
 A machine is given values and gives back a list of these, to be begun in order. What was journalled before a machine returned
 is durable before its first effect is begun, so that no promise leaves the node that a crash could make it forget.

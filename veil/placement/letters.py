@@ -1,4 +1,4 @@
-"""Sends one message for all that a node renews with another: a message costs both ends far more than what a renewal says.
+"""Batches a node's lease renewals into one message for each receiver: a message costs far more than a renewal in it.
 
 Letters and their answers have a few sizes, so that an observer cannot count what a node runs. Nodes of earlier
 versions take letters without padding, or renewals one by one. A node that does not answer one form is sent the next for a while.

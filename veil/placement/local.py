@@ -1,4 +1,4 @@
-"""Holds what all machines of one node share: who it is, what it sees, its clock, its key epoch."""
+"""Holds what placement's state machines share on one node: its identity, view of the cluster, clock and key epoch."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

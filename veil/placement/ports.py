@@ -1,4 +1,4 @@
-"""Holds what placement asks of the rest of the node.
+"""Defines the interfaces that placement needs from the rest of the node.
 
 The chain's projection and the journal are read and written in place (they are this node's own and answer at once); whatever
 leaves the process or takes time is an effect (:mod:`veil.placement.effects`).

@@ -1,4 +1,4 @@
-"""A node probes the nodes that the mesh calls gone, before it acts on that word in a round.
+"""Probes a node that the mesh reports as gone, before a round relies on that report.
 
 Other nodes can declare a node dead. If that alone counted, they could take the member that checks a decision out of its quorum,
 or narrow a round down to one stranger. So every node probes committee members, and committee members probe every node.

@@ -1,4 +1,4 @@
-"""Reads what a node itself signed about an offer that it did not accept, for members that are told that it refused."""
+"""Reads a node's signed refusal of an offer, so that committee members need not believe a report of it."""
 
 from contextlib import suppress
 

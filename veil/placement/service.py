@@ -1,4 +1,4 @@
-"""Runs the placement of one node on asyncio: carries out the machines' effects over mesh, chain and evaluator.
+"""Runs one node's placement on asyncio: carries out the state machines' effects over mesh, chain and evaluator.
 
 All decisions are in :class:`veil.placement.core.Core`, which is synchronous. This file brings it messages, time, changes of the
 view and the results of what it asked for, one at a time, and begins what it asks for next.

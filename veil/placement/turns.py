@@ -1,4 +1,4 @@
-"""Gives the turn to the asker that was served longest ago. A flood then only delays its author."""
+"""Serves the requester first that was served longest ago, so that a flood of requests delays only its sender."""
 
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Hashable, Iterable

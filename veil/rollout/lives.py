@@ -1,4 +1,4 @@
-"""An Instance is shown as a new pod each time that its replica has begun anew, there or on another node. Pure.
+"""Gives an Instance a new pod identity each time that its replica starts afresh, on the same node or another. Pure.
 
 A replica keeps its name and its Instance. Kubernetes' tools take a pod that is deleted, or that moves, for the end of one object
 and the beginning of another. Each home node finds out for itself, from what winners say, when that is.

@@ -1,4 +1,4 @@
-"""The node tells a gateway what it would tell its own process. Kubernetes starts the gateway, in the node's pod."""
+"""Sends the state of services to the gateway, which Kubernetes runs in the node's pod in place of a child process."""
 
 import os
 from collections.abc import Callable, Iterable

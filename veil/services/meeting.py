@@ -1,4 +1,4 @@
-"""Lets two nodes meet at this node's port if they cannot dial each other, and lets a node wait there that this one cannot dial.
+"""Offers a rendezvous at this node's port: for two nodes that cannot dial each other, or one that this node cannot dial.
 
 A node that cannot be dialled keeps some connections waiting here. When the other one comes, their bytes are passed on: what they
 say is TLS from end to end, and this node learns who talks with whom, when and how much. Both show a token that this node has

@@ -1,4 +1,4 @@
-"""Makes TCP connections, looks at them before anything was said, and turns them into streams."""
+"""Opens TCP connections, inspects them before any byte is exchanged, and turns them into streams."""
 
 import asyncio
 import socket

@@ -1,5 +1,4 @@
-"""Objects that are ahead of the chain: what home nodes have certified since, where the cluster has a channel
-(:mod:`veil.channel`).
+"""Stores the objects that home nodes have certified in a state channel (:mod:`veil.channel`) and that the chain lacks.
 
 An object counts as it is here only while the chain has no generation of it that is as high. Nothing is undone by a reorg: it is
 looked at anew what the chain has.

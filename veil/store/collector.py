@@ -1,4 +1,4 @@
-"""Python's cyclic collector, out of the way while many values are made that all live on.
+"""Pauses Python's garbage collector while many long-lived values are made.
 
 It looks at every new value several times and finds nothing: a fifth of a cold sync's CPU.
 """

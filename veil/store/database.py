@@ -1,4 +1,4 @@
-"""How this node's two SQLite files are opened.
+"""Opens this node's two SQLite files.
 
 ``store.db`` is a cache of what the chain and the other nodes say: whatever is wrong with it, it is deleted and rebuilt, so it
 is not synced to disk at each commit. ``journal.db`` holds facts that nobody else has: each commit is on disk before it

@@ -1,4 +1,4 @@
-"""The envelope of a chain-held object, checked before anybody goes by it.
+"""Decodes and checks the envelope of an object on the chain, before any part of the node uses it.
 
 The registry knows an object by a hash and takes any bytes as its envelope: whoever may write in one namespace could call an
 object of theirs by a name in another, by one that admission refuses, or write what nobody can read. None of these is an object.

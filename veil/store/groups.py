@@ -1,4 +1,4 @@
-"""Finds the objects of one kind that have something in common, without looking at the others."""
+"""Indexes the objects of one kind by a key, so that a look-up need not scan them all."""
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
 

@@ -1,4 +1,4 @@
-"""The objects that the API serves, of every kind, in Kubernetes' shape.
+"""Stores the objects that the API serves, of every kind, in Kubernetes' shape.
 
 Memory is the truth of a running node and ``store.db`` a copy of it for the next start: everything in it can be had again from
 the chain and from the next renewals. So a disk that takes no writes does not stop anybody; what could not be written is tried

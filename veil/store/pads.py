@@ -1,4 +1,4 @@
-"""Other nodes' pads that this committee member has checked: files, so that a restart costs no second check.
+"""Keeps the pads that this committee member has checked in files, so that a restart costs no second check.
 
 A batch's file has the size of a pad, and for each pad its digest and itself. A damaged one is none, and the batch is fetched
 again. Losing a file costs that, nothing else, so nothing is synced.

@@ -1,4 +1,4 @@
-"""The projection's tables as they were after an earlier block, from what is kept to undo later ones."""
+"""Reconstructs the projection's tables as of an earlier block, from the records that undo later blocks."""
 
 import sqlite3
 from typing import Any

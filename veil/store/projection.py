@@ -1,4 +1,4 @@
-"""What the chain says, as of the last block that this node has seen: read by everybody, written by one follower.
+"""Holds the projection: the registry's state as of the last block that this node has read. It has one writer.
 
 The truth is the registry; this is a copy that is deleted and rebuilt at will. It is written block by block and can take back
 the last hour. Readers see whole batches only: subscribers are called after the commit. Objects are kept in memory

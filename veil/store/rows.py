@@ -1,4 +1,4 @@
-"""The rows of the projection: what the chain says, as values."""
+"""Defines the rows of the projection, a node's own copy of the registry's state."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field

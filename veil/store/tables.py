@@ -1,4 +1,4 @@
-"""Tables whose every change can be taken back, block by block.
+"""Provides tables whose changes can be undone block by block, for reorgs.
 
 Before a row changes, what was there is written to ``undo`` together with the block that changes it. A reorg plays that back,
 newest first. What nobody takes back any more is dropped (:meth:`veil.store.writer.Writer.finish`).

@@ -1,4 +1,4 @@
-"""Which term a block is in: for one term a shard keeps its coordinators. Every reader of the chain has to find the same one.
+"""Computes a block's term, the period for which a shard keeps its coordinators. All readers of the chain get the same one.
 
 Where the cluster's policy says so (its field ``terms``) a term is an hour of the chain's time. Elsewhere it is
 TERM_BLOCKS blocks: a minute on a rollup, shorter than a round may take there, and an hour on Ethereum.

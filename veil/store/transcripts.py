@@ -1,4 +1,4 @@
-"""What an auditor needs of placement rounds, kept as files of this node: transcripts by round, leaves by their hash.
+"""Keeps the evidence for audits of placement rounds in files: transcripts by round, leaves by their hash.
 
 Kept for the cluster's retention and within a byte limit, the oldest go first. Files are the owner's alone (0600) and not sealed:
 a transcript holds ciphertexts, digests and signatures, the partials in it open to the decision that its coordinator and the

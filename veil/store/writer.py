@@ -1,4 +1,4 @@
-"""The one way to change the projection: blocks in order, each with what it did, and the way back.
+"""Applies blocks to the projection in order, and undoes them after a reorg. Nothing else changes the projection.
 
 A :class:`Writer` lives for one transaction (:meth:`veil.store.projection.Projection.batch`).
 """

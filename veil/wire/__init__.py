@@ -1,0 +1,1 @@
+"""Defines the messages that nodes send and store, and their canonical bytes."""

@@ -1,4 +1,4 @@
-"""Checks what names are made of, wherever other nodes or users have written them.
+"""Checks the syntax of names that other nodes or users have written.
 
 Names end up in rules of a firewall, in hosts files, in paths, on terminals. Admission takes no others than these. A node checks
 names again that did not come by its own admission, so that no sign in them can mean anything there.

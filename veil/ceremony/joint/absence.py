@@ -1,4 +1,4 @@
-"""Says what a dealer knows of another that does not do its part, and what the operator does next.
+"""Words the error for a dealer that does not do its part: what is known of it, and what the operator does next.
 
 Silence proves nothing: the other dealer may be down, or be waiting for a third. So these are reports, and the seeds stay.
 

@@ -1,4 +1,4 @@
-"""Begins, resumes and ends an attempt. However it ends, the others can read why before the seeds are gone."""
+"""Begins, resumes and ends one attempt at a joint ceremony. The other dealers can read why it ended before the seeds go."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""An account's word weakens a limit that protects nodes only after a notice, in which their operators are warned.
+"""Delays a change that weakens a limit which protects nodes. Their operators are warned during that notice.
 
 The registry accepts a change at once. The projection keeps the stricter limit in force, and the weaker one in a row that says
 when it is due. It takes effect with the first block of that time or later, before that block's events. So all nodes agree on the

@@ -1,4 +1,4 @@
-"""From the chain's events to the projection's rows.
+"""Turns the registry's events into the rows of the projection, a node's own copy of the registry's state.
 
 What peers say about themselves in the registry is checked here, once, on the way in: the EVM cannot verify Ed25519, so that
 every reader must. A wrong proof or a wrong description is left out and logged, the rest of the block counts.

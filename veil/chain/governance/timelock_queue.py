@@ -1,4 +1,4 @@
-"""Shows people what a timelock is to do."""
+"""Describes a timelock's scheduled operations for people."""
 
 from collections.abc import Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""Asks once for all what many callers ask at the same moment."""
+"""Combines the requests that many callers make at the same moment into one."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence

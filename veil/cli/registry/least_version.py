@@ -1,4 +1,4 @@
-"""The least version whose nodes take part in placement: what can be demanded, and which members would be left behind."""
+"""Parses the oldest version that a cluster allows in placement, and finds the members that are older."""
 
 from collections.abc import Iterable
 from pathlib import Path

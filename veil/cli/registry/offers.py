@@ -1,4 +1,4 @@
-"""Provides what the commands share that hand something to another account: it is an offer until that account accepts it."""
+"""Supports the commands that transfer something to another account in two steps: an offer, and its acceptance."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""Takes from the evaluator all that it does not need to compute: its user's rights, files, the network and other processes.
+"""Sandboxes the evaluator: it loses its user's rights, and access to files, the network and other processes.
 
 It reads keys and ciphertexts of strangers with native code. So it confines itself once it has imported its modules and opened its
 files, and before it reads its first frame. The wall is a filter of system calls, which needs no privileges and so stands in a

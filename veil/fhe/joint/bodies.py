@@ -1,4 +1,4 @@
-"""Computes one dealer's terms of the keys' bodies.
+"""Computes one dealer's summands of the bodies of the keys' ciphertexts.
 
 A body is ``mask * secret + noise + message``. Masks are public, so that is linear in what the dealers share: each computes it of
 its own terms, and the sum is an ordinary key.

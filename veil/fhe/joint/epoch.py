@@ -1,4 +1,4 @@
-"""Makes an epoch's material of joint keys, and tries it on the known question.
+"""Makes an epoch's public material from jointly made keys, and runs the known-answer test on it.
 
 Everything here is a function of its arguments alone, so all dealers get the same bytes, and a dealer whose seed is opened can be
 checked by comparing them.

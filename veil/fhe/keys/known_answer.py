@@ -1,4 +1,4 @@
-"""Asks a new epoch a public question, and checks the answer: a ceremony publishes no epoch that does not work.
+"""Runs a known-answer test on a new key epoch, so that a ceremony publishes no epoch that does not work.
 
 The question's encryption is the epoch's *known input*. The digest of its result is the determinism class of an evaluator.
 """

@@ -1,4 +1,4 @@
-"""Gives each field of Kubernetes that Veil does not honour its fate. A key is a message and one of its fields.
+"""Lists the fields of Kubernetes that Veil does not honour, with what it does instead. A key is a message and a field.
 
 A field that is missing here is honoured. tests/unit/manifest/fates/test_walk.py sets every field, and fails where that is untrue.
 """

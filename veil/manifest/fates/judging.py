@@ -1,4 +1,4 @@
-"""Finds the fields of an object in Kubernetes' form that have a fate other than being honoured. Pure.
+"""Finds the fields of an object in Kubernetes' form that Veil does not honour. Pure.
 
 ``message`` names the type of the object (:mod:`veil.manifest.fates.messages`). All functions accept malformed objects.
 """

@@ -1,4 +1,4 @@
-"""Gives their fate to the finalizers, labels and annotations that have an effect in Kubernetes, and none here. Pure.
+"""Warns of, or refuses, finalizers, labels and annotations that have an effect in Kubernetes and none here. Pure.
 
 :mod:`veil.manifest.own_names` judges the names below ``veil.dev/``, and :mod:`veil.manifest.network.exposure` those that limit
 who reaches a port.

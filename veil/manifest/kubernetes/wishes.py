@@ -1,4 +1,4 @@
-"""Sets aside what Kubernetes' kinds wish for, where a cluster cannot honour it: the object is accepted, with a warning.
+"""Sets aside the preferences in Kubernetes' kinds that a cluster cannot honour: the object is accepted, with a warning.
 
 Wishes are topology spread constraints, a preferred anti-affinity, and the annotation that starts all pods together. Charts write
 the first two by default, so a cluster that still allows older nodes has to accept them. The translation knows no cluster. It

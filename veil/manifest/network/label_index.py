@@ -1,4 +1,4 @@
-"""Finds what has a label without a look at the rest. Pure."""
+"""Indexes items by their labels, so that a selector need not scan them all. Pure."""
 
 from collections.abc import Iterable, Mapping
 

@@ -1,4 +1,4 @@
-"""Finds out why a Service leads nowhere, as far as what was written tells. Pure."""
+"""Finds out from the manifests alone why a Service reaches no workload. Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""Finds what would narrow access or guard data elsewhere, and has no effect here. Pure.
+"""Finds settings that restrict access or protect data in other systems, and have no effect in Veil. Pure.
 
 A write that adds such a thing is refused. An object that is stored with one can still be changed, scaled and deleted, so only a
 node, which has the stored object, can judge this.

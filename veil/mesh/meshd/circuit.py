@@ -1,4 +1,4 @@
-"""A connection to a peer over a neighbour (:mod:`veil.mesh.meshd.relay`), as libp2p wants it."""
+"""Presents a relayed connection to a peer (:mod:`veil.mesh.meshd.relay`) as a connection of libp2p."""
 
 from libp2p.io.abc import ReadWriteCloser
 from libp2p.io.exceptions import ConnectionClosedError

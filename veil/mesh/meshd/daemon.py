@@ -1,4 +1,4 @@
-"""meshd's inside: host, links, membership, requests and blobs, wired to the parent's messages."""
+"""Assembles meshd from host, links, membership, requests and blobs, and serves the messages of its node."""
 
 import logging
 import random

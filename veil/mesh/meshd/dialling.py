@@ -1,4 +1,4 @@
-"""TCP connections to a peer that may be at several places, some of which never answer.
+"""Dials a peer that may have several TCP addresses, some of which never answer.
 
 They are tried one after the other without waiting for the end of each (RFC 8305): an address of another private network costs
 a moment, not a timeout. Names are resolved as by every other program of the machine, /etc/hosts included.

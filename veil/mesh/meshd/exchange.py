@@ -1,4 +1,4 @@
-"""Requests and replies between meshds. Payloads are sealed by the nodes above: here they are only sizes.
+"""Carries requests and replies between meshds. The nodes encrypt the payloads, so meshd sees only their sizes.
 
 A request either is answered in time or fails; it is never sent twice, because only its author knows whether that is safe.
 What a peer makes this node hold and take in has bounds that no well-behaved peer meets: a stream beyond them is reset.

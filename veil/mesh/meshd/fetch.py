@@ -1,4 +1,4 @@
-"""One blob from several peers at once, in pieces, written in order and hashed as it grows.
+"""Downloads one blob in pieces from several peers at once, and writes and hashes it in order.
 
 Each source has its next piece asked for before the last has come, so that one alone fills the line; pieces that a source did
 not give go to another. A peer can lie about a piece, and only the whole content's hash tells: then everything is thrown away

@@ -1,4 +1,4 @@
-"""How many handshakes of strangers the mesh takes (:mod:`veil.mesh.admission`).
+"""Limits the handshakes that unknown callers can begin (:mod:`veil.mesh.admission`).
 
 An attacker who shares an address with peers can keep them from dialling in, not from being dialled (:mod:`veil.mesh.meshd.links`
 dials from both sides).

@@ -1,4 +1,4 @@
-"""A connection to every registered peer, kept up: to a few at once, through whom this node hears of all, to the rest in time.
+"""Keeps a connection to every registered peer. It dials a few at once, which report on all, and the rest gradually.
 
 A connection is 25 ms of CPU, both ends together, and a hundred nodes that start at the same time have 4,950 to make. Made as fast
 as they can be, pings come too late, and everybody suspects everybody.

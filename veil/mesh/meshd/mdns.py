@@ -1,4 +1,4 @@
-"""Peers on the same network segment, by mDNS: for development, where addresses change faster than blocks come.
+"""Finds peers on the same network segment by mDNS: for development, where addresses change faster than blocks come.
 
 Whoever answers may say what it likes. What is heard is one more address to try for a peer that the registry has; Noise proves
 who is there. Every cluster has a service of its own, so that others are not heard at all. zeroconf runs in threads.

@@ -1,4 +1,4 @@
-"""yamux with bounds, and without its waits: libp2p 0.8.1 neither limits the streams that a peer opens nor holds it to the window.
+"""Adds limits to libp2p's yamux, and removes its waits: 0.8.1 neither limits a peer's streams nor enforces the window.
 
 A peer that ignores the receive window is only warned of in libp2p's log, and its bytes are kept: one stream that nobody reads
 would take all memory. Both bounds are far above what a Veil peer uses, so crossing one ends the connection or the stream.

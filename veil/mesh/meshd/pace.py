@@ -1,4 +1,4 @@
-"""How slow a transfer may be: each step within a time, and all of it at a least rate."""
+"""Limits how slow a transfer may be, by a deadline for each step and a minimum rate for the whole."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

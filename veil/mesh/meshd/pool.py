@@ -1,4 +1,4 @@
-"""Streams to peers, kept open and used again: a new one costs two round trips, a new connection 30 ms and more.
+"""Keeps streams to peers open for reuse: a new one costs two round trips, a new connection 30 ms and more.
 
 A stream carries one exchange at a time. After one that went well it goes back to the pool; after anything else it is reset,
 since nobody knows how far the other side read.

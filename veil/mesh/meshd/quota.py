@@ -1,4 +1,4 @@
-"""How much disk others may use here. What this node keeps for itself, or asks for, is not counted.
+"""Limits the disk that other nodes' blobs use here. What this node keeps for itself, or asks for, is not counted.
 
 Who pushed a content is kept as an empty file ``by/<peer>/<digest>`` beside the contents: it survives restarts, and a
 content that was dropped stops counting without anybody being told.

@@ -1,4 +1,4 @@
-"""Which addresses others are told of this node, and whether they reach it there.
+"""Chooses the addresses that this node announces, and checks whether other nodes reach it there.
 
 A machine does not know by which addresses others reach it: it asks neighbours to dial those that the registry has of it. A
 neighbour dials nothing else for it, one address at a time, and for each peer only now and then.

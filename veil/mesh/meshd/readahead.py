@@ -1,4 +1,4 @@
-"""Reading with fewer system calls and fewer copies than libp2p: half of what a blob's receiver does.
+"""Reads with fewer system calls and copies than libp2p, whose reading is half the work of receiving a blob.
 
 Noise asks TCP for two bytes of length, then for the message, each of which would be a system call. And a full message was copied
 five times on its way to the muxer, which takes it in two parts, a header and the rest.

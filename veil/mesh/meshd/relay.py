@@ -1,4 +1,4 @@
-"""To a peer that cannot be dialled, over a member that both are connected to.
+"""Relays a connection to a peer that cannot be dialled, through a member that both ends are connected to.
 
 A node behind NAT dials the others and is dialled by nobody. Who wants it asks a neighbour, and the neighbour tells it: it then
 dials whoever asked, and nothing goes through the neighbour. Where that fails too, because both are behind NAT, the neighbour

@@ -1,4 +1,4 @@
-"""Blobs between meshds: streamed from file to file, verified while they come, never whole in memory.
+"""Streams blobs between meshds from file to file, and verifies them on the way. None is ever whole in memory.
 
 :mod:`veil.mesh.meshd.fetch` is the side that asks; here is what serves it, and pushing.
 """

@@ -1,4 +1,4 @@
-"""A lock and socket calls that let other tasks run only when they have to wait.
+"""Provides a lock and socket calls that yield to other tasks only when they have to wait.
 
 Each of trio's own gives all other tasks a turn, also when nothing has to be waited for, and each turn is a pass through the event
 loop with its system call. Between libp2p's layers a small request would take dozens of turns, and they would be most of its cost.

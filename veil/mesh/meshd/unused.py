@@ -1,4 +1,4 @@
-"""libp2p without the parts that no Veil node uses: a quarter of what a meshd would hold.
+"""Keeps libp2p from loading the parts that Veil does not use, which would be a quarter of meshd's memory.
 
 libp2p imports all its transports, a client for certificates, metrics and mDNS, whatever a host is made for. While it is imported
 here, stand-ins take the place of those: classes can be derived from them and named in ``except``, but to make an instance of one

@@ -1,4 +1,4 @@
-"""At which addresses a peer is, as it has proven there with its key.
+"""Tracks the addresses at which each peer has proven its identity in a handshake.
 
 What a peer says of itself in the registry may lead anywhere, into the network of whoever believes it. So connections beside the
 mesh go where the peer has answered a handshake: where it was dialled, where its own connection comes from, and at those

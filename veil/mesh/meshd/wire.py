@@ -1,4 +1,4 @@
-"""One libp2p stream to one peer, with our errors, exact reads, and a record of what was given away."""
+"""Wraps one libp2p stream to a peer: it raises Veil's errors, reads exact lengths, and records what is sent."""
 
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager

@@ -1,1 +1,1 @@
-"""Who is alive: SWIM with Lifeguard as a pure state machine. It takes the time, messages and randomness, and returns effects."""
+"""Detects failed nodes by SWIM with Lifeguard: a pure state machine from time, messages and randomness to effects."""

@@ -1,4 +1,4 @@
-"""How healthy this member itself is (Lifeguard, section IV.A).
+"""Estimates this member's own health (Lifeguard, section IV.A).
 
 0 is healthy. Missed acks, missed nacks and having to refute make it worse, answered probes make it better. A member in bad
 health probes more slowly and waits longer, instead of blaming others for its own slowness.

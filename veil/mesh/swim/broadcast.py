@@ -1,4 +1,4 @@
-"""The claims on their way to everybody: each rides on so many frames, the least told first."""
+"""Queues membership claims for gossip. Each is attached to a limited number of frames, the least sent first."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""The figures of SWIM for one kind of network, each with its reason.
+"""Sets SWIM's parameters for each kind of network, each with its reason.
 
 LAN is what memberlist ships and thousands of Serf and Consul clusters run on, but for the suspicion, and so is WAN, for members
 that are continents apart. LOCAL is for all nodes on one machine: ``veil dev`` and tests.

@@ -1,4 +1,4 @@
-"""Probes: a ping, then pings through others, then a verdict; and the pings made on behalf of others.
+"""Probes a member by a ping, then by pings through other members, and pings on their behalf too.
 
 Members are probed in a random order, each once before any twice, so that the time to the first probe of a dead member is
 bounded (SWIM, section 4.3). A helper that gets no answer says so (nack): who hears neither ack nor nack has itself to blame.

@@ -1,4 +1,4 @@
-"""What this member knows of every other, and the rules by which a claim changes it.
+"""Keeps the state of every other member, and applies membership claims to it.
 
 A member speaks for itself: only what it signed raises its incarnation. Others accuse it, each under their own signature, at
 exactly the incarnation that it signed last: an accusation of the future would let a liar push the incarnation to its end,

@@ -1,4 +1,4 @@
-"""Who may say what, and the proof that they said it."""
+"""Signs and verifies membership claims, and says which member may make which."""
 
 from typing import Protocol
 

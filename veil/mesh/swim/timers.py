@@ -1,4 +1,4 @@
-"""A queue of things to do at a time, for a state machine that is told the time."""
+"""Queues the timers of a state machine that has no clock of its own."""
 
 import heapq
 import itertools

@@ -1,4 +1,4 @@
-"""Files say where the node listens: with TLS and a token for people and tools, on sockets for this machine."""
+"""Keeps the files by which clients reach the node's API: TLS and a token for people and tools, sockets for this machine."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""A home node has a claim's node do one job, and follows it to its end.
+"""A home node sends one backup job to the node that has the claim's data, and follows the job to its end.
 
 It sends the claim's own repository and derived password with each order. The namespace's key stays on the home nodes.
 """

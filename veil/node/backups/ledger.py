@@ -1,4 +1,4 @@
-"""A home node writes what has happened to a claim's copies, and which data programs have to wait for."""
+"""A home node records the outcome of a claim's backups, and which data programs have to wait for."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""Other parts learn here what they need of the key epoch that a node works with."""
+"""Gives the node's other parts what they need to know of its key epoch."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""The chain proposes a key epoch, and the node consents: this gate stands before every use of one.
+"""Keeps a node from using a key epoch that the chain names until the node has consented to it.
 
 Any holder of KEY_ADMIN can publish an epoch whose key it has. So :class:`veil.node.epochs.keeper.EpochKeeper`, from which all
 other parts get an epoch, loads only what the gate has accepted. Of any other epoch a node reads the description alone.

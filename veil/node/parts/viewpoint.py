@@ -1,4 +1,4 @@
-"""A viewpoint answers what the registry says of this node, and what this node is to a workload or a namespace."""
+"""Looks up this node's entry in the registry, and its role for a workload or a namespace."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""What all members see dead is marked down on chain, and a node that sees itself marked comes back by itself.
+"""Marks a node down on the chain when all members see it dead. A running node removes its own mark.
 
 SWIM is each node's own view; a mark is the same for every reader, so that no round counts on a dead node and none waits for it.
 It takes operators of k organisations (:meth:`veil.chain.ports.Chain.mark_down`). Their signatures are collected by one member, in

@@ -1,4 +1,4 @@
-"""A protocol of the mesh that signs tickets and tokens needs to know which member of which cluster it speaks for."""
+"""Names the member and the cluster for which a protocol of the mesh signs tickets and tokens."""
 
 from dataclasses import dataclass
 

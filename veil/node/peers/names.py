@@ -1,4 +1,4 @@
-"""A home node keeps its answer about the names of a namespace, and works out again only what has changed.
+"""A home node caches the service names of a namespace for other nodes, and recomputes only those that changed.
 
 Every node with an Instance of the namespace asks every few seconds, and nearly always has the answer already, or a recent one.
 """

@@ -1,4 +1,4 @@
-"""All members share a number of places, so that none of them takes what another one needs."""
+"""Divides a limited number of slots among the members, so that none takes what another one needs."""
 
 from collections import Counter
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""The nodes of accounts that may view a namespace show what is sealed to its home nodes, as those do.
+"""Lets a viewer's node show the parts of a namespace that are sealed to its home nodes.
 
 An account with the right to view a namespace (`veil namespace rights grant … view`, ``viewers``) reads through a node that it
 operates. That node asks a home node, again and again, for the keys to sealed parts and for the replicas' statuses; the home node

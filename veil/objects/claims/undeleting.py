@@ -1,4 +1,4 @@
-"""Gives a name the data of its last deleted claim back, by a claim that names the same directory."""
+"""Restores a deleted claim's data, by a new claim of the same name that points to the same directory."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

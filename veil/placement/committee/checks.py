@@ -1,4 +1,4 @@
-"""Lists what a committee member checks before it releases its part (DESIGN section 4.3): one small function for each demand.
+"""Lists what a committee member checks before it releases its partial decryption, in one small function each.
 
 There is no decryption oracle: a result is decrypted because of what these found, never because a node asked. A finding
 with ``wait`` may be this member's own view lagging behind, or a message under way; the member looks again until its patience

@@ -55,7 +55,7 @@ TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator has stopped waiting
 class CommitteeMember:
     """Answers release requests with partial decryptions.
 
-    ``checks`` are all of DESIGN 4.3 but the journal and the budget, which are inseparable from the release itself.
+    ``checks`` are all checks but the journal and the budget, which are inseparable from the release itself.
 
     ``chosen`` names the nodes that a round decided for and whose keys this member was asked for. ``held_before`` names the
     replicas of a round that have a holder.

@@ -1,4 +1,4 @@
-"""Makes a coordinator's openings: which nodes a round asks, with which circuit, and under which name."""
+"""Makes the message that opens a round: which nodes it asks, with which circuit, and under which name."""
 
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence

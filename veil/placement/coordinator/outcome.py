@@ -1,4 +1,4 @@
-"""Describes what a round comes to: leaves to append, or why replicas are left."""
+"""Describes a round's result: the entries for the placement log, or why replicas remain unplaced."""
 
 from dataclasses import dataclass
 

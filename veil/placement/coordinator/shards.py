@@ -1,4 +1,4 @@
-"""Tracks which shards this node coordinates right now, and whether it may trust what it does not know.
+"""Tracks which shards this node coordinates now, and whether its knowledge of their replicas is complete.
 
 Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. A node that begins to act
 knows nothing of the bindings that others made. It takes silence for an answer once every node has said what it holds

@@ -1,4 +1,4 @@
-"""Brings leaves that only signatures bind into the log: the shard's coordinator appends them, whichever nodes signed.
+"""The shard's coordinator appends the placements to the log that so far only signatures bind, whichever nodes signed.
 
 An append costs the same for one leaf and for a thousand. So these leaves wait for one that has to be appended anyway, or until
 half of the time is over in which signatures stand in for an append. Not those of replicas whose last holder has fallen silent: it

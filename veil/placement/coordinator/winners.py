@@ -1,4 +1,4 @@
-"""Tells winners that their leaf counts, until they are heard, and has the committee give them their template's key."""
+"""Repeats to winners that they are bound until they answer, and has the committee give them their template's key."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Picks further nodes to be given the leaves of an append: any member may ask for them, and a holder need not have won."""
+"""Picks nodes besides the winners to store an append's leaves, so that having a leaf does not reveal a winner."""
 
 from collections.abc import Collection
 

@@ -1,4 +1,4 @@
-"""Decides which nodes are asked together: a round about few nodes of other organisations is a question to one of them.
+"""Decides which nodes a round asks together: a round with few nodes of other organisations would single one out.
 
 Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are.
 So a workload that selects a few nodes of strangers needs leave: the operators of such nodes give it by a label, or the registry

@@ -1,4 +1,4 @@
-"""Draws what no node may choose: whom a round asks where there are more nodes than places, and who is first in a tie.
+"""Draws by lot which nodes a round asks when it cannot ask all, and which node wins a tie.
 
 *Whom it asks* is drawn by a hash of the term's seed and the workload's last template. That puts the nodes in one order, and each
 draw is the next slice of it, so a search comes to an end. A coordinator goes on to the next draw after a decision that left

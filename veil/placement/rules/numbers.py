@@ -1,4 +1,4 @@
-"""Says which replicas may run on with a number that the workload's count no longer covers.
+"""Says which replicas may keep running although their number is beyond the workload's replica count.
 
 Scaling down keeps the replicas that fare best (:mod:`veil.rollout.surplus`). Only numbers below the count are ever placed, so
 such a replica runs for as long as it keeps its node, and one with a lower number follows it.

@@ -1,4 +1,4 @@
-"""A holder judges a coordinator's word that it is to stop a replica.
+"""The node that runs a replica checks a coordinator's order to stop it.
 
 A replica without a holder can be won by any eligible node. So a coordinator that could end a replica at will could get its keys
 in two steps. The holder obeys where it sees the reason itself, or where one organisation cannot have made the word up.

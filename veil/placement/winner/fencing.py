@@ -1,4 +1,4 @@
-"""Decides how long a node runs a replica that it cannot ask about.
+"""Decides how long a node keeps running a replica whose lease it cannot renew.
 
 A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's word less than
 a lease ago is alone, and so is one that reads a chain whose placement log has no later append: nobody starts anything that is not

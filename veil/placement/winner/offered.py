@@ -1,4 +1,4 @@
-"""Offers wait until the demand of their round is here: its winner sees whether that is what it is to run.
+"""Holds an offer back until the round's demand has arrived, so that the winner can compare it with the workload.
 
 Where demands are pads, their contents are needed for it (:mod:`veil.objects.padded`). Committee members have them already.
 """

@@ -1,4 +1,4 @@
-"""Keeps connections waiting where other nodes can get to them, for a node that they cannot dial.
+"""Keeps outgoing connections open for other nodes to use, on a node that they cannot dial.
 
 Some are always ready, and more where many were used lately. What comes on one is an ordinary connection from then on: the other
 end begins TLS, and asks for a replica.

@@ -1,4 +1,4 @@
-"""Decides what an Instance is told when it asks for a name.
+"""Decides the answer to an Instance's DNS query.
 
 Who asks is known by its address, and so is its namespace. To it alone that namespace's names exist: ``db``, ``db.team-a`` and
 ``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas, ``db-1-0`` for an

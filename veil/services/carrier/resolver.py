@@ -1,4 +1,4 @@
-"""Answers questions for names, over UDP and TCP, and asks the machine's own resolvers what it does not know itself.
+"""Answers DNS queries over UDP and TCP, and forwards those for other names to the machine's resolvers.
 
 Each Instance may have some questions open at a time: one that floods is answered more slowly, and others are not.
 Source: RFC 1035, section 4.2; RFC 6891 for how much a client takes over UDP.

@@ -1,4 +1,4 @@
-"""Asks one of the machine's resolvers a question: by UDP, and again by TCP if the answer did not fit.
+"""Sends a DNS query to one of the machine's resolvers: by UDP, and again by TCP if the answer was truncated.
 
 dnspython's own client loads its transports for QUIC and HTTP wherever their libraries are installed, as they are beside libp2p.
 That would be a quarter of this process's memory. Source: RFC 1035, section 4.2.

@@ -1,4 +1,4 @@
-"""How many replicas of each payer this node has helped to decide about of late: each answer tells something of others' nodes.
+"""Counts each payer's replicas that this node recently helped to decide on: each decision reveals a little about nodes.
 
 A payer has an allowance for each hour, and begins with that of a day. What it does not use adds up for a week, so that a rollout,
 or a dead node's replicas, need not wait.

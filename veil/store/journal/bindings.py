@@ -1,4 +1,4 @@
-"""The replicas that this node holds or has promised to hold."""
+"""Records the replicas that this node holds or has promised to hold."""
 
 import sqlite3
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Numbers that are never given out twice: resourceVersions, telemetry sequences, SWIM incarnations."""
+"""Gives out numbers that never repeat: resourceVersions, telemetry sequences, SWIM incarnations."""
 
 import sqlite3
 

@@ -1,4 +1,4 @@
-"""The journal as a whole: one file, one small class for each table.
+"""Opens the journal: one file, with one small class for each table.
 
 A crash at any moment, power loss included, leaves it as of the last call that returned. A single call costs one sync of the
 disk (about a millisecond on flash), so that hot paths reserve counters in blocks.

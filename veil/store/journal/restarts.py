@@ -1,4 +1,4 @@
-"""How often each container was restarted: a node that restarts itself must not forget its back-offs."""
+"""Records how often each container was restarted, so that back-offs outlive a restart of the node."""
 
 import sqlite3
 from dataclasses import dataclass

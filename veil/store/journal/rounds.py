@@ -1,4 +1,4 @@
-"""What this node has decrypted its part of: each round at most once, for one purpose.
+"""Records this node's partial decryptions, so that it decrypts each round at most once, for one purpose.
 
 Nothing is ever removed: the count is what bounds how much repeated decisions can leak, and a round that was forgotten could be
 used again.

@@ -1,4 +1,4 @@
-"""The journal's tables, as the steps by which older files become today's. A step that was released is never edited."""
+"""Defines the journal's tables as a list of migrations. A migration that was released is never edited."""
 
 MIGRATIONS = (
     """

@@ -1,4 +1,4 @@
-"""What this node has signed as one of a shard's coordinators: in one term one leaf for each replica, after a restart too."""
+"""Records the leaves that this node signed as a coordinator: one for each replica and term, also across restarts."""
 
 import sqlite3
 from collections.abc import Collection, Mapping

@@ -1,4 +1,4 @@
-"""Nodes whose services cannot be dialled are reached all the same: they wait at a place that the others can reach.
+"""Defines the messages of a rendezvous: a node whose services cannot be dialled waits at a node that others can reach.
 
 A node that wants to reach one asks it over the mesh to wait (ServiceWanted): at the asker's own port, or at that of a third that
 both reach and that has agreed (ServiceMeetingAsked). The third sees ciphertext alone.

@@ -1,4 +1,4 @@
-"""Defines the messages of a placement round (DESIGN section 4), in the order in which they are sent.
+"""Defines the messages of a placement round (docs/internals/rounds.md), in the order in which they are sent.
 
 All travel sealed to their receiver and signed by their author. ``round`` binds each to one round; a message whose round is
 unknown, over or spent is dropped.
