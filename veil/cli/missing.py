@@ -16,11 +16,16 @@ class ObjectMissing(NotFound):
             f"there is no {' or '.join(one.kind.lower() for one in kinds)} {name}{where}",
             hint=hint or f"`veil get {','.join(one.plural for one in kinds)}{option}` lists them",
         )
-        self._client, self._name, self._namespace, self._kinds = client, name, namespace, kinds
+        self._config, self._name, self._namespace, self._kinds = client.config, name, namespace, kinds
+
+    @property
+    def reason(self) -> str:
+        """Programs read it in `-o json`."""
+        return NotFound.__name__
 
     def better_hint(self) -> str:
         """Returns the hint with the nearest name. Only this method asks the node: commands expect most of these errors."""
-        with suppress(VeilError), self._client as client:
+        with suppress(VeilError), BlockingClient(self._config) as client:  # the first client may belong to another thread
             if names := [name for kind in self._kinds for name in _names(client, kind, self._namespace)]:
                 return did_you_mean(self._name, names) + self.hint
             return missing_namespace(client, self._namespace) or self.hint

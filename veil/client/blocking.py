@@ -51,6 +51,10 @@ class BlockingClient:
         self._asked = False
         """Whether the node may have been given the request that is under way."""
 
+    @property
+    def config(self) -> KubeConfig:
+        return self._config
+
     def __enter__(self) -> Self:
         return self
 
