@@ -1,4 +1,4 @@
-"""`veil`: finds the verb, runs it, says in one line what went wrong and in another what to do.
+"""Runs `veil`: finds the command, runs it, and prints an error as one line and a hint.
 
 Modules of verbs are imported when their verb is used: `veil` is started often, and most of Veil is not needed for most of it.
 Exit codes are those of the error (:mod:`veil.errors`): 1 for what the user gave, 2 for a part that is down, 3 for something
@@ -102,6 +102,14 @@ class Commands(CommandGroup):
             return None
         command: click.Command = getattr(import_module(f"veil.cli.{module}"), module.rpartition(".")[2])
         return command
+
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except VeilError as error:
+            if ctx.obj is not None:
+                error.hint = ctx.obj.hint_for(error)
+            raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, _MODULES))
