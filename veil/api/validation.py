@@ -18,7 +18,6 @@ from veil.manifest.kubernetes.pod_placement import reads_back_as
 from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
 from veil.manifest.network import ingresses
-from veil.manifest.parse import Located, Path, as_is, path_text
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
 from veil.manifest.schemas import Schema, schema
@@ -26,6 +25,7 @@ from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate
 from veil.manifest.values.container_resources import is_reserved_only
+from veil.manifest.values.located import Located, Path, as_is, path_text
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.types import Obj

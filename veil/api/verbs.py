@@ -37,11 +37,11 @@ from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
-from veil.manifest.parse import as_is
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation import exposure
 from veil.manifest.values import patches
+from veil.manifest.values.located import as_is
 from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted

@@ -1,4 +1,4 @@
-"""A node runs here: this module says in which order things begin and end.
+"""Starts the parts of a node in order, and stops them again.
 
 :mod:`veil.node.parts` makes the parts, :mod:`veil.node.duties` has the loops, and :mod:`veil.node.waking` wakes them. Nothing is
 decided here.

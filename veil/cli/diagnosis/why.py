@@ -63,6 +63,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. The exit code is 0 whenever there is
     an explanation.
     """
+    from veil.cli.hints import in_namespace
     from veil.errors import ConfigInvalid
 
     if (target is None) == (reason is None):
@@ -77,7 +78,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
-        click.echo("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses))
+        click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
 
 
 def _of_reason(reason: str) -> Diagnosis:
@@ -95,8 +96,9 @@ def _of_reason(reason: str) -> Diagnosis:
 def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
     """Raises NotFound."""
     from veil.cli.diagnosis.claim_notes import condition_of
+    from veil.cli.missing import ObjectMissing
     from veil.client.kinds import CLAIMS, GITSOURCES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
-    from veil.errors import ConfigInvalid, NotFound
+    from veil.errors import ConfigInvalid
 
     kind, slash, name = target.rpartition("/")
     resource = find(kind) if slash else INSTANCES
@@ -118,10 +120,8 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         return of_instance(instance)
     workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None:
-        raise NotFound(
-            f"there is no {'workload' if resource == WORKLOADS else 'instance'} {name} in namespace {where}",
-            hint="`veil get wl,inst` lists them; the instances of other namespaces need `-n`",
-        )
+        kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
+        raise ObjectMissing(client, name, where, *kinds)
     listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
     return of_workload(workload, listed) + misread_by(workload, client.list(NODES)["items"])
 

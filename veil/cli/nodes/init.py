@@ -20,6 +20,14 @@ PORT = 4001
 SERVICES_PORT = 4002
 """Instances on other machines connect to this port, so it also listens on all addresses."""
 
+_SET_BY = {
+    "registry": "VEIL_CONTRACT_ADDRESS",
+    "name": "VEIL_NODE_NAME",
+    "address": "VEIL_LIBP2P_ANNOUNCE",
+    "keystore": "VEIL_OPERATOR_KEYSTORE",
+}
+"""The setting that shows whether an option is in force."""
+
 HEAD = """\
 # Settings of this node. A setting that is commented out shows its default.
 # Environment variables override this file. The node reads it when it starts.
@@ -53,6 +61,8 @@ def init(
         **({"VEIL_OPERATOR_KEYSTORE": str(keystore)} if keystore else {}),
         **_addresses(address),
     }
+    _check_name(name)
+    _refuse_ignored(directory, values, registry)
     fields, found = _make(directory, values)
     for path in found:
         click.echo(f"{path} already exists and was kept", err=True)
@@ -111,6 +121,33 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
         said = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
         raise ConfigInvalid(f"{registry}: {said}", hint="it needs the VEIL_… lines that `veil registry deploy` printed")
     return values
+
+
+def _check_name(name: str | None) -> None:
+    """Raises ConfigInvalid for a name that other nodes would not accept."""
+    from veil.errors import ConfigInvalid
+    from veil.wire.names import NAME_MAX_CHARS, is_node_name
+
+    if name and not is_node_name(name):
+        hint = f"use up to {NAME_MAX_CHARS} small letters, digits and dashes, as in site-b"
+        raise ConfigInvalid(f"--name: {name!r} cannot be a node's name", hint=hint)
+
+
+def _refuse_ignored(directory: Path, values: dict[str, str], registry: Path | None) -> None:
+    """Raises ConfigInvalid for an option that differs from the settings file, which is never changed."""
+    from veil.config import ENV_FILE, read_env_file
+    from veil.errors import ConfigInvalid
+
+    if not os.path.exists(settings := directory / ENV_FILE):
+        return
+    there, options = read_env_file(settings), click.get_current_context().params
+    for option, variable in _SET_BY.items():
+        if options[option] and there.get(variable) != values[variable]:
+            lines = f"the lines of {registry}" if option == "registry" else f"{variable}={values[variable]}"
+            raise ConfigInvalid(
+                f"--{option} would have no effect: {settings} exists, and differs in {variable}",
+                hint=f"write {lines} into that file, or leave out --{option}",
+            )
 
 
 def _addresses(address: str | None) -> dict[str, str]:

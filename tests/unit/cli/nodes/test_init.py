@@ -51,11 +51,20 @@ def test_nothing_that_is_there_is_changed(tmp_path: Path, capsys: pytest.Capture
     assert run(["node", "init", "--dir", str(tmp_path), *given, "-o", "json"]) == 0
     first = json.loads(capsys.readouterr().out)
     before = {path.name: path.read_bytes() for path in tmp_path.iterdir()}
-    assert run(["node", "init", "--dir", str(tmp_path), "--name", "other", "-o", "json"]) == 0
+    assert run(["node", "init", "--dir", str(tmp_path), *given, "-o", "json"]) == 0
     said = capsys.readouterr()
     assert json.loads(said.out) == first
     assert f"{tmp_path / 'node.env'} already exists and was kept" in said.err
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == before
+
+
+@pytest.mark.parametrize("option", ["--registry", "--name", "--address", "--keystore"])
+def test_an_option_that_would_have_no_effect_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], given: tuple[str, str], option: str
+) -> None:
+    assert run(["node", "init", "--dir", str(tmp_path), "--name", "first"]) == 0
+    assert run(["node", "init", "--dir", str(tmp_path), option, given[1] if option == given[0] else "other"]) == 1
+    assert f"{option} would have no effect" in capsys.readouterr().err
 
 
 def test_a_folder_of_something_else_is_left_alone(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -123,6 +132,7 @@ def test_others_are_told_the_address(tmp_path: Path, given: tuple[str, str], add
     [
         (["--address", "not a name"], "neither an IP address nor a host name"),
         (["--address", "203.0.113.7:4001"], "without a port"),
+        (["--name", "Site B"], "small letters, digits and dashes"),
         (["--address", "0.0.0.0"], "nobody can dial"),
         (["--registry", "{tmp}/absent"], "there is no such file"),
         (["--registry", "{tmp}/wrong"], "no such setting: VEIL_CONTRACT"),
