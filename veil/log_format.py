@@ -1,12 +1,24 @@
 """Writes log records with others' text made harmless (:mod:`veil.printable`). Commands that keep no log do without it."""
 
 import logging
+import re
 from types import TracebackType
 from typing import Any
 
 from veil.printable import indented, printable
 
 _ExcInfo = tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None]
+
+_LEVEL = re.compile(r"[-\d:, ]*\[?([A-Z]+)\b")
+_LEVELS = logging.getLevelNamesMapping() | {"NOTICE": logging.INFO, "ALERT": logging.ERROR}
+
+
+def level_of(line: str, default: int) -> int:
+    """Returns the level that a child's line names at its start or after its time, as Python and haproxy write it."""
+    if line.startswith("Traceback "):
+        return logging.ERROR
+    found = _LEVEL.match(line)
+    return _LEVELS.get(found[1], default) if found else default
 
 
 class Lines(logging.Formatter):

@@ -126,10 +126,18 @@ class FakeMachine:
         record.view = replace(record.view, state=ContainerState.UNKNOWN, pid=0)
         record.ended.set()
 
+    def reboot(self) -> None:
+        """All processes are gone, and the runtime does not know how any of them ended."""
+        for id, record in self.records.items():
+            if record.view.started_s:
+                record.view = replace(record.view, exit_code=None, finished_s=0.0, out_of_memory=False)
+                self.forget_end(id)
+
     def oom(self, id: str) -> None:
         """The kernel kills the container for its memory."""
         self._publish(RuntimeEvent(kind=EventKind.OOM, id=id))
         self.finish(id, SIGKILL_CODE)
+        self.records[id].view = replace(self.records[id].view, out_of_memory=True)
 
     def write(self, id: str, *, stdout: bytes = b"", stderr: bytes = b"") -> None:
         """The container says something."""
@@ -153,6 +161,7 @@ class FakeMachine:
             state=ContainerState.RUNNING,
             pid=self._next_pid,
             exit_code=None,
+            out_of_memory=False,
             started_s=self.clock.now_s(),
             finished_s=0.0,
         )

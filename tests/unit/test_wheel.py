@@ -44,6 +44,7 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
         assert len(here) >= 3
         assert {f"{inside}/{path}" for path in here} <= names
     assert {"veil/fhe/evaluation/evaluator.txt", "veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
+    assert f"veil-{__version__}.data/data/lib/systemd/system/veil-containers.service" in names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-node.service" in names
 
 

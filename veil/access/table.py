@@ -126,6 +126,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "sources/1": (Content.SEALED,),
     "use/1": (Content.LOGS,),
     "use/2": (Content.LOGS,),
+    "containers/1": (Content.LOGS,),
     "words/1": (Content.LOGS,),
     "view/1": (Content.SEALED, Content.PLACES),
 }

@@ -42,6 +42,7 @@ from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Random, ReplicaKey, SystemRandom
+from veil.wire.peers.containers import ContainerReport
 from veil.wire.placement.rounds import InstanceStatus
 from veil.work_queue import WorkQueue
 
@@ -157,6 +158,10 @@ class Agent:
         """Starts the agent's tasks. The runtime's driver has been started; it may be away."""
         await asyncio.to_thread(self._logs.adopt)
         await asyncio.to_thread(self._evictions.adopt)
+        try:
+            await asyncio.to_thread(self._volumes.made_claims.adopt)
+        except OSError as error:
+            log.warning("the claims on this node cannot be recorded yet: %s", error.strerror)
         self._queue.start()
         self._queue.add(None)
         loop = asyncio.get_running_loop()
@@ -218,6 +223,10 @@ class Agent:
     def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
         """Returns the Instances that :meth:`set_desired` has set last."""
         return self._assignments.all()
+
+    def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
+        """Returns how each container of an Instance fares, for callers who may read its logs; none if that is unknown."""
+        return self._assignments.containers.get(key, ())
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""

@@ -11,6 +11,7 @@ from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
 from veil.types import ReplicaKey
+from veil.wire.peers.containers import ContainerReport
 from veil.wire.placement.rounds import InstanceStatus
 
 
@@ -25,6 +26,7 @@ class Assignments:
         self.ended: frozenset[ReplicaKey] = frozenset()
         """The agent reports these Instances as gone, also where there never was anything of them."""
         self.statuses: dict[ReplicaKey, InstanceStatus] = {}
+        self.containers: dict[ReplicaKey, tuple[ContainerReport, ...]] = {}
         self._in_full: dict[ReplicaKey, str] = {}
         """What the last status would say if only its owner heard it."""
 
@@ -66,6 +68,7 @@ class Assignments:
     def forget(self, key: ReplicaKey) -> None:
         """Forgets the status of an Instance of which nothing is left."""
         self.statuses.pop(key, None)
+        self.containers.pop(key, None)
         self._in_full.pop(key, None)
 
     def publish(self, key: ReplicaKey, status: InstanceStatus, *, said: str = "") -> None:

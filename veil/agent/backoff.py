@@ -9,6 +9,8 @@ nothing wait until it has caught up: what lies in the future by more than can be
 
 from dataclasses import dataclass, replace
 
+from veil.store.journal.restarts import NO_END, RestartRow, RunEnd
+
 BACKOFF_FIRST_S = 10.0
 BACKOFF_MAX_S = 300.0
 BACKOFF_RESET_S = 600.0
@@ -18,6 +20,9 @@ REFUSED_MAX_S = 30.0
 
 CLOCK_MARGIN_S = 2.0
 """How far an end that has been seen may lie in the future by rounding alone."""
+
+NODE_SHUTDOWN = "NodeShutdown"
+"""A run ends for this reason when its machine shuts down."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,10 +35,27 @@ class History:
     """When it was last started, Unix seconds; 0 = never."""
     backoff_s: float = 0.0
     """The pause before the next restart."""
+    end: RunEnd = NO_END
+    """The last end that was seen: of the last run, or of the one before."""
 
     @property
     def started(self) -> bool:
         return self.last_s > 0
+
+    @property
+    def has_ended(self) -> bool:
+        """True if ``end`` is that of the last run."""
+        return self.started and self.end.started_s == self.last_s
+
+    @property
+    def interrupted(self) -> bool:
+        """True if a shutdown ended the last run. That is no failure: the next one begins at once, and is not counted."""
+        return self.has_ended and self.end.reason == NODE_SHUTDOWN
+
+
+def history_in(row: RestartRow) -> History:
+    """Returns what a row of the journal says."""
+    return History(count=row.count, last_s=row.last_s, backoff_s=row.backoff_s, end=row.end)
 
 
 def first_start(history: History, now_s: float) -> History:
@@ -43,9 +65,11 @@ def first_start(history: History, now_s: float) -> History:
 
 def restarted(history: History, *, ended_s: float, now_s: float) -> History:
     """Returns the history after a restart at ``now_s`` of a run that ended at ``ended_s`` (0 = unknown: now)."""
+    if history.interrupted:
+        return first_start(history, now_s)
     pause_s = _pause_s(history, ended_s or now_s)
     following_s = min(BACKOFF_MAX_S, pause_s * 2) if pause_s else BACKOFF_FIRST_S
-    return History(count=history.count + 1, last_s=now_s, backoff_s=following_s)
+    return replace(history, count=history.count + 1, last_s=now_s, backoff_s=following_s)
 
 
 def due_s(history: History, *, ended_s: float, now_s: float) -> float:
@@ -54,7 +78,7 @@ def due_s(history: History, *, ended_s: float, now_s: float) -> float:
     An unknown end (0) counts as the moment after its start.
     """
     ended_s = ended_s or history.last_s
-    if ended_s > now_s + CLOCK_MARGIN_S:
+    if history.interrupted or ended_s > now_s + CLOCK_MARGIN_S:
         return now_s
     return ended_s + _pause_s(history, ended_s)
 

@@ -138,7 +138,7 @@ def next_containers(
             begun.append(init)
             if not is_running(container) or not healths.get(init.name, ContainerHealth()).started:
                 return tuple(begun)
-        elif not _has_succeeded(container):
+        elif not _has_succeeded(container) or histories.get(init.name, History()).interrupted:
             return (*begun, init)
     return plan.lasting
 
@@ -172,6 +172,8 @@ def final(plan: InstancePlan, planned: Planned, container: Container | None, his
     """True if the container has ended for good. One that was started and is no longer there has ended, in an unknown way."""
     policy = policy_of(plan, planned)
     if policy is RestartPolicy.ALWAYS or not (history.started if container is None else container.state in ENDED):
+        return False
+    if history.interrupted:
         return False
     succeeded = container is not None and container.exit_code == 0 and health.failed is None
     said = verdict_on(plan, planned, container)
@@ -237,6 +239,8 @@ def _container(
         return []
     if container is None and not history.started:
         return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
+    if history.interrupted:
+        return _restart(planned, container, history, now_s, fresh=True, ignored=False)
     ignored = verdict_on(plan, planned, container) is Says.IGNORE
     return _restart(planned, container, history, now_s, fresh=ignored or plan.policy is RestartPolicy.NEVER, ignored=ignored)
 

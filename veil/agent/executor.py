@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
-from veil.agent.backoff import History, first_start, restarted
+from veil.agent.backoff import History, first_start, history_in, restarted
 from veil.agent.containers import Containers
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.decisions import Action, Decision, Verb, before_start
@@ -150,7 +150,7 @@ class Executor:
         if action.verb is Verb.REMOVE:
             if action.gives_back:  # before it is gone: how it ended is known no longer then
                 history = self.history(key, action.container)
-                self._restarts.put(key.text, action.container, RestartRow(history.count - 1, history.last_s, history.backoff_s))
+                self.remember(key, action.container, replace(history, count=history.count - 1))
             await self._containers.remove(key, action.id, grace_s=action.grace_s)
             return True
         if action.verb is Verb.STOP:
@@ -254,8 +254,9 @@ class Executor:
         return disk.total_bytes - disk.used_bytes < DISK_NEEDED_BYTES
 
     async def _volumes_ready(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
+        has_run = any(self.history(key, planned.name).started for planned in plan.everything)
         try:
-            await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes)
+            await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes, has_run=has_run)
         except (Forbidden, NotFound) as error:
             self._troubles.refused(key, container, VOLUME_UNAVAILABLE, error)
             return False
@@ -300,7 +301,7 @@ class Executor:
             history = restarted(history, ended_s=action.ended_s, now_s=now_s)
         else:
             history = first_start(history, now_s)
-        self._restarts.put(key.text, action.container, RestartRow(history.count, history.last_s, history.backoff_s))
+        self.remember(key, action.container, history)
 
     async def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
         """Puts the last run's log aside, once: a start that is repeated because it failed or went unseen has no output yet."""
@@ -329,5 +330,8 @@ class Executor:
                 self._restarts.put(key.text, container, RestartRow(count=count))
 
     def history(self, key: ReplicaKey, container: str) -> History:
-        row = self._restarts.get(key.text, container)
-        return History(count=row.count, last_s=row.last_s, backoff_s=row.backoff_s)
+        return history_in(self._restarts.get(key.text, container))
+
+    def remember(self, key: ReplicaKey, container: str, history: History) -> None:
+        """Raises StorageUnavailable."""
+        self._restarts.put(key.text, container, RestartRow(history.count, history.last_s, history.backoff_s, history.end))

@@ -8,6 +8,7 @@ from veil.agent.machine.use import Used
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, ObjectId, ReplicaKey
+from veil.wire.peers.containers import ContainerReport
 
 
 class SessionSource(Protocol):
@@ -55,6 +56,10 @@ class InstanceRunner(Protocol):
 
     def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
         """Returns the Instances that :meth:`set_desired` has set last."""
+        ...
+
+    def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
+        """Returns how each container of an Instance fares, for callers who may read its logs; none if that is unknown."""
         ...
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:

@@ -6,10 +6,12 @@ Each method may be called again at any time, also by another agent after a crash
 import asyncio
 import logging
 from collections.abc import Callable
+from dataclasses import replace
 
 from veil.agent.assignments import Assignments, Plans
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.decisions import Decision, Observation, decide, has_ended, may_try_again
+from veil.agent.ends import as_remembered, container_reports, lack_of_memory, last_end
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
 from veil.agent.plan.keys import DesiredInstance
@@ -26,10 +28,11 @@ from veil.agent.status import (
     waiting_for_claim,
     waiting_for_coordinator,
 )
-from veil.errors import InvalidInput
+from veil.errors import InvalidInput, StorageUnavailable
 from veil.runtime.ports import Container, ContainerState
 from veil.slots import NamespaceSlots
 from veil.types import ReplicaKey
+from veil.wire.peers.containers import OOM_KILLED
 
 log = logging.getLogger(__name__)
 
@@ -129,7 +132,7 @@ class InstanceReconciler:
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
         """True if nothing of the Instance runs, or may run, until it may be started."""
-        actual = await self._containers.of(desired.key, [planned.spec.id for planned in plan.everything])
+        actual = await self._actual(desired.key, plan)
         running = [container for container in actual if container.state is ContainerState.RUNNING]
         goes_on = running or (actual and desired.starts and desired.keeps_claims)
         if (goes_on and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
@@ -184,9 +187,25 @@ class InstanceReconciler:
     def _until(self, decision: Decision) -> float | None:
         return None if decision.wake_s is None else max(0.0, decision.wake_s - self._clock.now_s())
 
+    async def _actual(self, key: ReplicaKey, plan: InstancePlan) -> list[Container]:
+        """Returns an Instance's containers, and notes how those have ended that do not run."""
+        there = {one.id: one for one in await self._containers.of(key, [planned.spec.id for planned in plan.everything])}
+        for planned in [planned for planned in plan.everything if planned.spec.id in there]:
+            container, history = there[planned.spec.id], self._executor.history(key, planned.name)
+            there[container.id] = as_remembered(plan, planned, container, history)
+            if (end := last_end(container, history)) == history.end:
+                continue
+            if end.reason == OOM_KILLED:
+                log.warning("%s: container %s ran out of memory", key.text, planned.name)
+            try:
+                self._executor.remember(key, planned.name, replace(history, end=end))
+            except StorageUnavailable as error:  # the status has to go out on a full disk too
+                log.warning("%s: the end of container %s is not recorded: %s", key.text, planned.name, error.message)
+        return list(there.values())
+
     async def _decide(self, key: ReplicaKey, plan: InstancePlan) -> Decision:
         """Returns what to do now, and publishes the status on the way."""
-        actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
+        actual = await self._actual(key, plan)
         if self._datasets is not None:
             await self._datasets.runs.see(key.text, actual)
         seen = Observation(
@@ -198,8 +217,9 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
+        self._assignments.containers[key] = container_reports(plan, actual, seen)
         said = next((one.said for one in seen.troubles.values() if one.message == status.message), "")
-        self._assignments.publish(key, status, said=said)
+        self._assignments.publish(key, status, said=said or lack_of_memory(status.message, seen))
         return decide(plan, actual, seen)
 
     async def remove(self, key: ReplicaKey) -> None:

@@ -55,6 +55,9 @@ COMPLETED = "Completed"
 ERROR = "Error"
 LOST = "ContainerLost"
 
+OUT_OF_MEMORY = "OOMKilled, for lack of memory"
+"""Only the readers of an Instance's logs get these words."""
+
 PLAIN_WORDS = {
     BACKOFF_LIMIT_EXCEEDED: "a container has reached its limit of failures",
     CONTAINER_CREATING: "a container is being created",

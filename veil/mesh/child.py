@@ -16,6 +16,7 @@ from typing import SupportsIndex
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
+from veil.log_format import level_of
 from veil.loops import cleanup_timeout
 from veil.mesh import control
 from veil.mesh.control import Leave, Ready, StartFailed
@@ -232,6 +233,7 @@ class Child:
     async def _copy_log(process: asyncio.subprocess.Process) -> None:
         if process.stderr is None:
             return
+        level = logging.INFO
         while True:
             try:
                 line = await process.stderr.readline()
@@ -239,4 +241,6 @@ class Child:
                 continue  # longer than LOG_LINE_MAX_BYTES: asyncio drops it
             if not line:
                 return
-            logger.info("meshd: %s", line.decode(errors="replace").rstrip())
+            text = line.decode(errors="replace").rstrip()
+            level = level_of(text, level)  # a traceback's last line has that of its first; its frames would use up the burst
+            logger.log(logging.INFO if text.startswith(" ") else level, "meshd: %s", text)

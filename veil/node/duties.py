@@ -7,6 +7,7 @@ from functools import cached_property, partial
 from veil import memory
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
+from veil.node.child_logs import LOGS_S, ChildLogs
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
@@ -98,6 +99,8 @@ class Duties:
             once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
             once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
             once_caught_up("reasons why instances do not run", protocols.words.sync, WORDS_S),
+            once_caught_up("ends of containers", protocols.containers.sync, WORDS_S),
+            Periodic("logs of child processes", ChildLogs(parts.base.settings.directory).sync, LOGS_S),
             once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
             once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),
             once_caught_up(Duty.DATA, self._sync_claims, RESYNC_S),

@@ -6,16 +6,19 @@ the code has BURST lines at once and one a second after that. The next line of t
 
 import json
 import logging
+import os
 import time
 from collections import OrderedDict
 from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, TextIO
 
 from veil.log_format import Lines
 from veil.printable import printable_json
 
 TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
+
+PRIORITIES = {logging.CRITICAL: 2, logging.ERROR: 3, logging.WARNING: 4, logging.INFO: 6, logging.NOTSET: 7}
 
 AGAIN_S = 1.0
 AGAIN_MAX_S = 60.0
@@ -29,10 +32,24 @@ REMEMBERED = 1024
 
 def begin(level: str, form: str) -> None:
     """Writes this process's log to standard error. ``form``: ``text`` or ``json``."""
-    handler = logging.StreamHandler()
+    handler = WithPriority() if goes_to_journal() else logging.StreamHandler()
     handler.setFormatter(Json() if form == "json" else Lines(TEXT))
     handler.addFilter(Sparing())
     logging.basicConfig(level=level, handlers=[handler])
+
+
+def goes_to_journal() -> bool:
+    """True if standard error is systemd's journal. The variable alone may be inherited (systemd.exec(5))."""
+    named = os.environ.get("JOURNAL_STREAM")
+    return named is not None and named == f"{os.fstat(2).st_dev}:{os.fstat(2).st_ino}"
+
+
+class WithPriority(logging.StreamHandler[TextIO]):
+    """Begins each line with its priority, which the journal takes off again (sd-daemon(3))."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        priority = next(priority for level, priority in PRIORITIES.items() if record.levelno >= level)
+        return "\n".join(f"<{priority}>{line}" for line in super().format(record).split("\n"))
 
 
 class Json(logging.Formatter):

@@ -108,6 +108,8 @@ class Container:
     pid: int = 0
     exit_code: int | None = None
     """The code is set once the container is EXITED; None when the end was not seen."""
+    out_of_memory: bool = False
+    """True if it has failed, and the kernel killed one of its processes for lack of memory."""
     started_s: float = 0.0
     finished_s: float = 0.0
     image: str = ""

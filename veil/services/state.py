@@ -12,6 +12,7 @@ STATE = "services.json"
 RECORDS = "services-*.pid"
 """Each of these files beside the state file names a process that reads it (:mod:`veil.runtime.machine.detached`)."""
 
+SITES_LOG = "sites.log"
 LOG = "services.log"
 PORT = "services.port"
 """This file beside the state file holds the port at which other nodes connect, where any port may be taken."""

@@ -19,6 +19,7 @@ from veil.wire.peers.audits import AuditQuestion
 from veil.wire.peers.autoscalers import AutoscalersQuestion
 from veil.wire.peers.backups import BackupOrder, BackupStop
 from veil.wire.peers.consents import ConsentsQuestion
+from veil.wire.peers.containers import ContainersQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
@@ -99,6 +100,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "sources/1": [of],
         "use/1": [UseQuestion(objects=(HELLO,))],
         "use/2": [UseQuestion(objects=(HELLO,))],
+        "containers/1": [ContainersQuestion(replicas=((HELLO, 1, 0),))],
         "words/1": [WordsQuestion(objects=(HELLO,))],
         "view/1": [ViewQuestion(namespace=SPACE)],
     }

@@ -9,6 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 UNIT = ROOT / "packaging" / "systemd" / "veil-node.service"
+CONTAINERS = UNIT.with_name("veil-containers.service")
 
 OWN_VIEW = (
     "BindPaths",
@@ -44,10 +45,24 @@ def test_the_node_may_make_the_namespaces_of_containers_and_of_restic() -> None:
     assert not re.search(r"^ProtectHostname=", UNIT.read_text(), re.M)
 
 
+def named(unit: Path, settings: str) -> set[str]:
+    return set(" ".join(re.findall(rf"^(?:{settings})=(.*)$", unit.read_text(), re.M)).split())
+
+
+def test_containers_stop_after_the_node_and_before_what_they_need() -> None:
+    assert CONTAINERS.name in named(UNIT, "Wants")
+    assert named(CONTAINERS, "Before") == {UNIT.name}
+    assert named(CONTAINERS, "After") >= {"containerd.service", "network.target", "remote-fs.target"}
+    assert "/var/lib/veil/claims" in named(UNIT, "RequiresMountsFor") & named(CONTAINERS, "RequiresMountsFor")
+    assert not named(CONTAINERS, "Requires|BindsTo|PartOf|StopWhenUnneeded"), "no other service's stop ends them"
+
+
 def test_systemd_takes_it(tmp_path: Path) -> None:
     if (program := shutil.which("systemd-analyze")) is None:
         pytest.skip("no systemd-analyze on this machine")
-    here = tmp_path / UNIT.name
-    here.write_text(UNIT.read_text().replace("/opt/veil/bin/veil", "/bin/true").replace("/sbin/modprobe", "/bin/true"))
-    checked = subprocess.run([program, "verify", str(here)], capture_output=True, text=True, timeout=60, check=False)
+    for unit in (UNIT, CONTAINERS):
+        (tmp_path / unit.name).write_text(
+            unit.read_text().replace("/opt/veil/bin/veil", "/bin/true").replace("/sbin/modprobe", "/bin/true")
+        )
+    checked = subprocess.run([program, "verify", *tmp_path.iterdir()], capture_output=True, text=True, timeout=60, check=False)
     assert (checked.returncode, checked.stderr) == (0, "")

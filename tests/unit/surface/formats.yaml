@@ -20,7 +20,9 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 9, since: "0.5.0" }
+  - { name: journal.db, version: 10, since: "0.8.0" }
+  # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
+  - { name: claims-made/, version: 1, since: "0.8.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
@@ -264,6 +266,10 @@ messages:
     veil/words-question.1: "d63b80b"
     veil/replica-words.1: "d63b80b"
     veil/words-answer.1: "d63b80b"
+    veil/containers-question.1: "0.8.0"
+    veil/containers-answer.1: "0.8.0"
+    veil/container-report.1: "0.8.0"
+    veil/container-end.1: "0.8.0"
     veil/container-figures.1: "d8fd842"
     veil/instance-use.1: "d8fd842"
     veil/use-answer.2: "d8fd842"

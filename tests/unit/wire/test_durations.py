@@ -17,7 +17,10 @@ MOMENT, MEASURED = "a point in time, and no duration", "a measurement: nothing w
 OWN = "delays only the workload of its author"
 UNBOUNDED = {
     "Accept.expires_s": MOMENT,
+    "ContainerEnd.finished_s": MOMENT,
+    "ContainerEnd.started_s": MOMENT,
     "ContainerFigures.cpu_ms": MEASURED,
+    "ContainerReport.started_s": MOMENT,
     "DrawnOpen.expires_s": MOMENT,
     "InstanceStatus.observed_s": MOMENT,
     "InstanceStatus.started_s": MOMENT,

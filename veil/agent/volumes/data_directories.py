@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.agent.volumes.made_claims import MadeClaims
 from veil.runtime.machine.disk_use import remove_tree
 from veil.store.deleted_claims import HELD_S
 from veil.types import Clock
@@ -42,13 +43,14 @@ class DataDirectories:
     def __init__(self, root: Path, clock: Clock) -> None:
         self._root = root
         self._clock = clock
+        self._made = MadeClaims(root)
 
     def sync(self, kept: KeptData) -> None:
         """Removes the expired directories. Marks, and later removes, the folders that do not stay. Raises OSError."""
         for path in (path for path in kept.expired if (self._root / path).is_dir()):
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)
-        for home in self._root.iterdir() if self._root.is_dir() else ():
+        for home in filter(Path.is_dir, self._root.glob("*")):
             mark, now_s = home / MARK, self._clock.now_s()
             if home.name in kept.homes:
                 mark.unlink(missing_ok=True)
@@ -57,3 +59,5 @@ class DataDirectories:
             elif now_s - float(since) >= KEPT_S:
                 log.info("removed the data of a deleted workload: %s", home.name[:16])
                 remove_tree(home)
+        self._made.forget(paths=kept.expired, but_homes=kept.homes)
+        self._made.adopt()

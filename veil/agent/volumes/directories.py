@@ -18,6 +18,7 @@ from typing import Any
 from uuid import UUID
 
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
+from veil.agent.volumes.made_claims import MadeClaims
 from veil.agent.volumes.nfs import NfsMounts
 from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.errors import Forbidden, NotFound
@@ -237,6 +238,7 @@ class Volumes:
         bind: Callable[[Path, Path], None] = bind,
     ) -> None:
         self._root = root.resolve()  # as mountinfo has it
+        self.made_claims = MadeClaims(self._root.with_name(CLAIMS))
         self._host_paths = frozenset(host_paths)
         self.nfs = nfs or NfsMounts()
         self._make_memory = make_memory
@@ -254,13 +256,18 @@ class Volumes:
         """Returns where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
         return self._root.with_name(CLAIMS) / home_name(object_id, uid, line)
 
-    def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
-        """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for paths of the machine; OSError."""
+    def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int, *, has_run: bool = False) -> None:
+        """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for what the machine lacks; OSError."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
         volumes = tuple(volumes)
         for volume in [volume for volume in volumes if volume.kind is VolumeKind.NFS]:
             self._check(volume)  # before the lock: nobody else waits for a silent server
         with self._instances[instance], self._lock:
+            for volume in [volume for volume in volumes if volume.kind is VolumeKind.CLAIM]:
+                try:
+                    self.made_claims.provide(volume.source, was_used=has_run)
+                except NotFound as error:
+                    raise NotFound(f"volume {volume.name}: {error.message}", hint=error.hint) from None
             self._prepare(instance, volumes, memory_bytes)
 
     def write_hosts(self, file: HostsFile) -> None:
@@ -274,7 +281,7 @@ class Volumes:
         for volume in volumes:
             if volume.kind is VolumeKind.HOST_PATH:
                 self._check(volume)
-            if volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET):
+            if volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET, VolumeKind.CLAIM):
                 self._mount_parts(volume)
                 continue
             if volume.in_memory:

@@ -11,6 +11,7 @@ from veil.manifest.sidecars import is_sidecar
 from veil.rollout.lives import BEGUN_ANEW, ENDING_SINCE
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.claims import claim_name
+from veil.wire.peers.containers import OOM_KILLED
 
 _SHOWN = (
     "name",
@@ -66,10 +67,18 @@ def pod(instance: Obj, workload: Obj | None) -> Obj:
             **({"initContainerStatuses": [_first(item, status, phase, ready) for item in inits]} if inits else {}),
             **({"startTime": status["startedAt"]} if status.get("startedAt") else {}),
             "veilReady": f"{count if ready else 0}/{count}",
-            "veilStatus": phase if phase in ("Running", "Succeeded", "Terminating") else status.get("reason") or phase,
+            "veilStatus": _column(status, phase),
             "veilRestarts": status.get("restarts", 0),
         },
     }
+
+
+def _column(status: Obj, phase: str) -> str:
+    """Returns what `kubectl get pods` prints as the status."""
+    if phase in ("Running", "Succeeded", "Terminating"):
+        return phase
+    reasons = (one.get("state", {}).get("terminated", {}).get("reason") for one in status.get("containers", ()))
+    return OOM_KILLED if phase == "Failed" and OOM_KILLED in reasons else status.get("reason") or phase
 
 
 def identity(instance: Obj) -> str:
@@ -112,10 +121,13 @@ def _first(init: Obj, status: Obj, phase: str, ready: bool) -> Obj:
     """Of an init container. One that is no sidecar is over once the others run."""
     if is_sidecar(init) or phase not in ("Running", "Terminating", "Succeeded"):
         return _container(init, status, phase, ready)
-    return _container(init, {}, "Succeeded", True) | {"state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
+    done = _container(init, {"containers": status.get("containers", ())}, "Succeeded", True)
+    return done | {"state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
 
 
 def _container(container: Obj, status: Obj, phase: str, ready: bool) -> Obj:
+    """A container shows the state and the restarts of its Instance until its node has reported its own."""
+    own: Obj = next((one for one in status.get("containers", ()) if one["name"] == container["name"]), {})
     state: Obj = {"waiting": {"reason": status.get("reason") or phase, "message": status.get("message", "")}}
     if phase in ("Running", "Terminating"):
         state = {"running": {"startedAt": status["startedAt"]} if status.get("startedAt") else {}}
@@ -129,4 +141,5 @@ def _container(container: Obj, status: Obj, phase: str, ready: bool) -> Obj:
         "started": ready,
         "restartCount": status.get("restarts", 0),
         "state": state,
+        **own,
     }

@@ -99,6 +99,24 @@ async def _run(settings: object) -> None:
     await run_node(settings, stop, words)
 
 
+@node.command("stop-containers", short_help="stop the containers of a stopped node")
+@directory_option
+@click.option("--grace-max", default="5m", show_default=True, help="the longest grace period that an instance gets")
+def stop_containers(directory: Path, grace_max: str) -> None:
+    """Stop the containers of the node in --dir, with their preStop hooks and grace periods. Stop the node first.
+
+    The unit veil-containers runs this when the machine shuts down. The node starts the containers again, and counts no failure.
+    """
+    from veil.config import load_settings
+    from veil.node import log_lines, shutdown
+    from veil.node.lock import only_node
+
+    settings, grace_max_s = load_settings(directory), parse_duration(grace_max)
+    log_lines.begin("INFO", settings.log_format)
+    with only_node(settings.directory):
+        log.info("stopped %d containers", asyncio.run(shutdown.stop_containers(settings, grace_max_s=grace_max_s)))
+
+
 @node.command(short_help="ask to join the cluster")
 @output_option
 @keystore_option

@@ -19,6 +19,7 @@ from veil.fhe import frames
 from veil.fhe.evaluation.evald import EvaldAnswer, EvaldRequest, EvaldSettings
 from veil.fhe.material import EpochMaterial
 from veil.fhe.ports import Evaluation
+from veil.log_format import level_of
 from veil.types import Digest
 
 log = logging.getLogger(__name__)
@@ -164,7 +165,7 @@ class EvalChild:
         async for line in self._process.stderr:
             text = line.decode(errors="replace").rstrip()
             self._stderr.append(text)
-            log.debug("evald %d: %s", self._process.pid, text)
+            log.log(level_of(text, logging.DEBUG), "evald %d: %s", self._process.pid, text)
 
 
 def child_environment() -> dict[str, str]:

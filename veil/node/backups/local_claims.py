@@ -7,10 +7,12 @@ from typing import Any
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.ports import SessionSource
+from veil.agent.volumes.made_claims import MadeClaims
 from veil.backups.checked_claims import CHECKED, ListableClaim, LocalClaim  # noqa: TID251 - this module does the checks
 from veil.backups.secret import ClaimRepository
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.manifest.sidecars import lasting
+from veil.node.backups.directories import is_empty
 from veil.runtime.ports import ExecSession
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
@@ -52,6 +54,7 @@ class LocalClaims:
         ending: Callable[[], Iterable[ReplicaKey]],
     ) -> None:
         self._root = root
+        self._made = MadeClaims(root)
         self._projection = projection
         self._sessions = sessions
         self._here = here
@@ -61,6 +64,11 @@ class LocalClaims:
 
     def directory(self, claim: ClaimAddress) -> Path:
         return self._root / claim.path(self._projection.life(claim.owner_id).line)
+
+    async def is_empty(self, claim: ClaimAddress) -> bool:
+        """True if the claim is known to have no files. One whose directory is missing may have some."""
+        directory = self.directory(claim)
+        return await asyncio.to_thread(lambda: not self._made.is_missing(directory) and is_empty(directory))
 
     def _envelope(self, kind: str, namespace: str, name: str) -> Envelope | None:
         row = self._projection.object(KINDS[kind], object_id(namespace, name))
@@ -86,13 +94,14 @@ class LocalClaims:
         return ListableClaim(proof=CHECKED, repository=repository)
 
     async def to_work_on(self, claim: ClaimAddress, repository: ClaimRepository, *, held: bool) -> LocalClaim:
-        """Returns the claim once this node has accepted it and it :meth:`is_here`. Raises Forbidden, Conflict."""
+        """Returns the claim once this node has accepted it and it :meth:`is_here`. Raises Forbidden, Conflict, NotFound."""
         if held:  # a copy needs the directory, which only an accepted claim has
             await self._require_accepted(claim, AGREE_WAIT_S)
         if not await _comes_true(lambda: self.is_here(claim, held=held), AGREE_WAIT_S):
             raise Conflict(_NOT_HERE)
         if any("dataset" in volume for one in self.users(claim) for volume in one.spec.get("volumes") or ()):
             raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
+        await asyncio.to_thread(self._made.require_disk)
         return LocalClaim(proof=CHECKED, repository=repository, directory=self.directory(claim))
 
     async def _require_accepted(self, claim: ClaimAddress, within_s: float) -> None:

@@ -14,7 +14,7 @@ from veil.backups.engine import BackupEngine
 from veil.backups.secret import claim_secret, parse_repository
 from veil.config import BackupSettings
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
-from veil.node.backups.directories import is_empty, note_restore, place_aside, was_replaced
+from veil.node.backups.directories import note_restore, place_aside, was_replaced
 from veil.node.backups.local_claims import STOP_WAIT_S, LocalClaims
 from veil.slots import NamespaceSlots
 from veil.store.backup_records import BackedClaim
@@ -88,9 +88,7 @@ class ClaimWork:
         if order.action == "list":
             claim = await self._claims.to_list(order.claim, repository, sender)
             listed = _result(order, await self._engine.copies(claim, own=own))
-            return msgspec.structs.replace(
-                listed, is_empty=await asyncio.to_thread(is_empty, self._claims.directory(order.claim))
-            )
+            return msgspec.structs.replace(listed, is_empty=await self._claims.is_empty(order.claim))
         namespace, is_restore = order.claim.namespace, order.action == "restore"
         checked = partial(self._claims.to_work_on, order.claim, repository, held=is_restore)
         await checked()

@@ -4,9 +4,11 @@ They are notes for people: made out of the changes of a status as they are heard
 not among them. Nothing depends on them. There is a bound for each Instance and one for all, and none is older than an hour.
 """
 
+from veil.node.instances.containers import memory_kills
 from veil.rollout.names import LABEL_WORKLOAD
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
+from veil.wire.peers.containers import OOM_KILLED
 
 PER_INSTANCE_MAX = 16
 """The oldest event goes first. One that repeats counts up and takes no further place."""
@@ -105,6 +107,8 @@ def told(before: Obj, after: Obj) -> list[tuple[str, str]]:
         found.append(("Placed", f"{where}, {by}"))
     if after.get("restarts", 0) > before.get("restarts", 0):
         found.append(("Restarted", "a container was restarted"))
+    for name, _ in sorted(memory_kills(after) - memory_kills(before)):
+        found.append((OOM_KILLED, f"container {name} ran out of memory"))
     state = [(one.get("phase", ""), one.get("reason", "")) for one in (before, after)]
     if state[0] != state[1]:
         phase, reason = state[1]

@@ -10,6 +10,7 @@ from veil.agent.ports import InstanceRunner, UseMeter
 from veil.errors import NotFound
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, ObjectId, ReplicaKey
+from veil.wire.peers.containers import ContainerReport
 
 
 class PresentReplicas:
@@ -20,6 +21,9 @@ class PresentReplicas:
         self._sessions = agent.sessions
         self._meter = meter
         self._is_outlived = is_outlived
+
+    def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
+        return () if self._is_outlived(key.object_id) else self._agent.containers(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""

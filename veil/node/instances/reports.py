@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
+from veil.node.instances.containers import container_status, has_ends, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
@@ -32,6 +33,7 @@ from veil.store.rows import ObjectRow
 from veil.types import Clock, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.peers.containers import ContainerReport
 from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
 from veil.wire.steering import SHORT_PLACE_CHARS
 
@@ -147,12 +149,7 @@ class InstanceReports:
 
     def troubled(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
         """Returns what does not run as it should where it is placed, and on which node."""
-        return {
-            _replica(of, one): (PeerId(bound.leaf.peer), status)
-            for of, said in self._said.items()
-            for one, (status, bound) in said.items()
-            if bound is not None and status.reason and not status.ready and status.reason not in USUAL
-        }
+        return self._placed(lambda status: bool(status.reason) and not status.ready and status.reason not in USUAL)
 
     def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
         """Shows ``words`` for as long as ``reason`` is what its winner says."""
@@ -164,6 +161,29 @@ class InstanceReports:
         if words != live.get("status", {}).get("message"):
             self._show(live, key.object_id, status, bound)
             self.events.note(live, reason, words, live.get("status", {}).get("node", ""), usual=False)
+
+    def with_ends(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        """Returns the replicas of which a container has failed or restarted, and their nodes."""
+        return self._placed(has_ends)
+
+    def _placed(self, chosen: Callable[[InstanceStatus], bool]) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        return {
+            _replica(of, one): (PeerId(bound.leaf.peer), status)
+            for of, said in self._said.items()
+            for one, (status, bound) in said.items()
+            if bound is not None and chosen(status)
+        }
+
+    def show_containers(self, key: ReplicaKey, peer: PeerId, containers: Iterable[ContainerReport]) -> None:
+        """Shows what ``peer`` has reported of a replica's containers, unless that has moved or begun anew meanwhile."""
+        status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
+        live = self._find(*key)
+        if live is None or status is None or bound is None or bound.leaf.peer != peer or not has_ends(status):
+            return
+        before = live.get("status", {})
+        with self._store.batch(hurried=False):
+            shown = self._store.put({**live, "status": {**before, "containers": list(map(container_status, containers))}})
+            self.events.changed(shown, before, shown["status"])
 
     def _in_full(self, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
         reason, words = self._words.get(key, ("", ""))
@@ -310,6 +330,8 @@ class InstanceReports:
                 "peer": peer_id_text(peer),
                 "placement": {"shard": bound.shard, "leaf": leaf_hash(bound.leaf).hex()},
             }
+            if before.get("peer") == shown["peer"] and (containers := still_true(before.get("containers", []), status)):
+                shown["containers"] = containers
             if isinstance(bound, Bound):
                 shown["placement"] |= {"sequence": bound.sequence, "root": bound.root.hex()}
         shown["conditions"] = _conditions(status, bound, before.get("conditions", []), self._clock.now_s())

@@ -12,6 +12,7 @@ from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.peers.auditing import Auditing
+from veil.node.peers.containers import MeshContainers
 from veil.node.peers.down_marks import DownMarks
 from veil.node.peers.execs import MeshExecs
 from veil.node.peers.logs import MeshLogs
@@ -35,6 +36,7 @@ class PeerProtocols:
     execs: MeshExecs
     use: MeshUse
     words: MeshWords
+    containers: MeshContainers
     rounds: MeshRounds
     posts: MeshPosts
 
@@ -72,6 +74,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             disk=DiskScans(agent.disk_bytes, base.clock),
         ),
         words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=present.words, reports=state.reports),
+        containers=MeshContainers(mesh=mesh, access=access, clock=base.clock, here=present.containers, reports=state.reports),
         rounds=MeshRounds(
             identity=identity, mesh=mesh, view=state.view, noted=placement.rounds_of, coordinators=placement.coordinators_of
         ),

@@ -9,6 +9,7 @@ from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
 from veil.mesh.places import node_at
 from veil.node.channel import ChannelSwitch
+from veil.node.child_logs import CONTROLLERS_LOG
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
@@ -64,7 +65,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         writer=writer,
         controllers=ControllersChild(
             base.endpoint.controllers_socket,
-            directory / "controllers.log",
+            directory / CONTROLLERS_LOG,
             everybody=base.endpoint.socket,
             operator=base.chain.operator,
             git_paths=settings.git_paths,

@@ -28,6 +28,7 @@ from veil.pods.instances.use import PodMeter
 from veil.pods.instances.workloads import InstanceWorkloads
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Clock, ReplicaKey, SystemRandom
+from veil.wire.peers.containers import ContainerReport
 from veil.wire.placement.rounds import InstanceStatus
 from veil.work_queue import RetryPauses, WorkQueue
 
@@ -136,6 +137,10 @@ class PodAgent:
     def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
         """Returns the Instances that :meth:`set_desired` has set last."""
         return self._assignments.all()
+
+    def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
+        """Returns none: an Instance outlives its pods, and its record counts the restarts of all containers together."""
+        return ()
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""

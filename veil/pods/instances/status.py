@@ -23,7 +23,6 @@ from veil.runtime.ports import Container, ContainerState
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 OVER_LIMIT = "it used more than its ephemeral-storage, or than the sizeLimit of a volume"
-OUT_OF_MEMORY = "OOMKilled, for lack of memory"
 
 _NO_START = {"CreateContainerConfigError", "CreateContainerError", "RunContainerError", "StartError", "ContainerCannotRun"}
 _ON_ITS_WAY = {plain.CONTAINER_CREATING, plain.INITIALIZING, plain.NOT_STARTED}
@@ -192,7 +191,7 @@ def _cause(causes: dict[str, tuple[str, ...]], found: ContainerView) -> str:
 
 def _memory_words(pod: PodView | None, status: InstanceStatus) -> str:
     killed = pod is not None and any(one.out_of_memory and not one.running for one in pod.containers.values())
-    return OUT_OF_MEMORY if killed and status.exit_code else ""
+    return plain.OUT_OF_MEMORY if killed and status.exit_code else ""
 
 
 def _late(plan: InstancePlan, actual: list[Container], now_s: float) -> InstanceStatus:

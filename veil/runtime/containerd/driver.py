@@ -38,6 +38,7 @@ from veil.runtime.containerd.isolation.limits import SharedLimits, SharedWeight,
 from veil.runtime.containerd.isolation.proc_files import OwnMachines
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
+from veil.runtime.containerd.memory_kills import has_memory_kills
 from veil.runtime.containerd.records import (
     CHAIN,
     CLASS,
@@ -238,7 +239,7 @@ class ContainerdRuntime:
     async def stop(self, id: str, *, grace_s: float = 30.0) -> Container:
         record = await self._get_record(id)
         await self._end(id, stop_signal(record.labels.get(STOP_SIGNAL, "")), grace_s)
-        return view(record, await self._tasks.get(id))
+        return self._view(record, await self._tasks.get(id))
 
     async def delete(self, id: str) -> None:
         async with self._locks[check_id(id)]:
@@ -271,7 +272,7 @@ class ContainerdRuntime:
 
     async def state(self, id: str) -> Container:
         record, task = await asyncio.gather(self._get_record(id), self._tasks.get(id))
-        return view(record, task)
+        return self._view(record, task)
 
     async def stats(self, id: str) -> Stats:
         await self._get_record(id)
@@ -307,7 +308,12 @@ class ContainerdRuntime:
 
     async def list(self) -> list[Container]:
         answer, tasks = await asyncio.gather(self._call("containers", "List"), self._tasks.list())
-        return [view(record, tasks.get(record.id)) for record in answer.containers]
+        return [self._view(record, tasks.get(record.id)) for record in answer.containers]
+
+    def _view(self, record: Any, task: Task | None) -> Container:
+        seen = view(record, task)
+        was_killed = seen.exit_code and has_memory_kills(f"{self._cgroup_parent}/{seen.id}")
+        return replace(seen, out_of_memory=True) if was_killed else seen
 
     async def _make(self, spec: ContainerSpec) -> Container:
         runs = self._class_of(spec)

@@ -125,6 +125,7 @@ def view(inspected: Mapping[str, Any]) -> Container:
         state=state,
         pid=int(said.get("Pid") or 0) if state is ContainerState.RUNNING else 0,
         exit_code=int(said["ExitCode"]) if ended else None,
+        out_of_memory=ended and bool(said["ExitCode"] and said.get("OOMKilled")),
         started_s=_seconds(said.get("StartedAt")),
         finished_s=_seconds(said.get("FinishedAt")) if ended else 0.0,
         image=labels.get(IMAGE, ""),

@@ -22,6 +22,7 @@ from msgspec import structs
 
 from veil import memory
 from veil.identity import Identity
+from veil.log_files import LOG_MAX_BYTES
 from veil.log_format import Lines
 from veil.runtime.machine.detached import ProcessId, read_record
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
@@ -45,7 +46,6 @@ from veil.types import ClusterId
 
 log = logging.getLogger(__name__)
 
-LOG_MAX_BYTES = 1 << 20
 LOOK_S = 1.0
 ALONE_S = 86400.0
 """How long other nodes are let in beside a node that is away. Home nodes name no replica of such a node after some seconds."""

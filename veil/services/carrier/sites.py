@@ -19,6 +19,7 @@ from pathlib import Path
 
 from veil.child import environment
 from veil.errors import ContainerFailed
+from veil.log_files import trim
 from veil.runtime.machine.detached import ProcessId, spawn
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy
@@ -27,13 +28,12 @@ from veil.services.carrier.lookups import HostPort, Lookups
 from veil.services.carrier.outgoing import Outgoing
 from veil.services.proxy import ProxyStatus
 from veil.services.relay import LIMIT_BYTES
-from veil.services.state import CarrierState, SiteRoute
+from veil.services.state import SITES_LOG, CarrierState, SiteRoute
 
 log = logging.getLogger(__name__)
 
 PROGRAM = "haproxy"
 CHECK_S = 20.0
-LOG = "sites.log"
 NOBODY_ID = 65534
 
 DIRECTORY = "sites"
@@ -57,6 +57,10 @@ class Sites:
 
     async def sync(self) -> None:
         """Serve exactly the sites that are known, and say how that goes."""
+        try:
+            trim(self._beside / SITES_LOG)  # here, because haproxy goes on without the node
+        except OSError as error:
+            log.info("%s cannot be trimmed: %s", SITES_LOG, error.strerror)
         state, status = self._lookups().state, proxy.read_status(self._beside)
         if not state.sites:
             self.close()
@@ -119,7 +123,7 @@ class Sites:
         if process is not None:
             await proxy.renew(process)
         else:
-            command, output = [program, "-W", "-f", str(self._directory / CONFIGURATION)], self._beside / LOG
+            command, output = [program, "-W", "-f", str(self._directory / CONFIGURATION)], self._beside / SITES_LOG
             record, home = self._beside / proxy.RECORD, self._directory
             await spawn(command, record=record, env=environment(), cwd=home, stdout=output, stderr=output)
         for old in self._directory.glob("*.pem"):
@@ -134,7 +138,7 @@ class Sites:
                     if all(map(_answers, ports)):
                         return
                     await asyncio.sleep(proxy.LOOK_S)
-        raise ContainerFailed(f"haproxy does not listen: {self._beside / LOG} says why")
+        raise ContainerFailed(f"haproxy does not listen: {self._beside / SITES_LOG} says why")
 
     async def _listen(self, wanted: dict[str, SiteRoute]) -> None:
         """Opens one socket for each port of a service. It replaces in one step the socket of an earlier process."""

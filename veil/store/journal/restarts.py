@@ -2,8 +2,21 @@
 
 import sqlite3
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from veil.store.database import transaction
+
+
+class RunEnd(NamedTuple):
+    """How the run of a container that began at ``started_s`` ended. The reason is empty where none has."""
+
+    reason: str = ""
+    exit_code: int = 0
+    started_s: float = 0.0
+    finished_s: float = 0.0
+
+
+NO_END = RunEnd()
 
 
 @dataclass(frozen=True, slots=True)
@@ -13,6 +26,7 @@ class RestartRow:
     count: int = 0
     last_s: float = 0.0
     backoff_s: float = 0.0
+    end: RunEnd = NO_END
 
 
 class RestartCounts:
@@ -21,15 +35,18 @@ class RestartCounts:
 
     def get(self, instance: str, container: str) -> RestartRow:
         """All zero when it never was restarted."""
-        query = "SELECT count, last_s, backoff_s FROM restarts WHERE instance=? AND container=?"
+        query = (
+            "SELECT count, last_s, backoff_s, end_reason, end_code, end_started_s, end_finished_s "
+            "FROM restarts WHERE instance=? AND container=?"
+        )
         row = self._database.execute(query, (instance, container)).fetchone()
-        return RestartRow(*row) if row else RestartRow()
+        return RestartRow(row[0], row[1], row[2], RunEnd(*row[3:])) if row else RestartRow()
 
     def put(self, instance: str, container: str, row: RestartRow) -> None:
         with transaction(self._database) as database:
             database.execute(
-                "INSERT OR REPLACE INTO restarts VALUES (?, ?, ?, ?, ?)",
-                (instance, container, row.count, row.last_s, row.backoff_s),
+                "INSERT OR REPLACE INTO restarts VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                (instance, container, row.count, row.last_s, row.backoff_s, *row.end),
             )
 
     def forget(self, instance: str) -> None:

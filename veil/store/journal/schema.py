@@ -57,4 +57,10 @@ MIGRATIONS = (
         object_id BLOB, generation INTEGER, marks INTEGER NOT NULL, at_s INTEGER NOT NULL,
         PRIMARY KEY (object_id, generation)) WITHOUT ROWID;
     """,
+    """
+    ALTER TABLE restarts ADD COLUMN end_reason TEXT NOT NULL DEFAULT '';
+    ALTER TABLE restarts ADD COLUMN end_code INTEGER NOT NULL DEFAULT 0;
+    ALTER TABLE restarts ADD COLUMN end_started_s REAL NOT NULL DEFAULT 0;
+    ALTER TABLE restarts ADD COLUMN end_finished_s REAL NOT NULL DEFAULT 0;
+    """,
 )

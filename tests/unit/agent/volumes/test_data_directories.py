@@ -112,10 +112,11 @@ def test_it_goes_a_week_after_its_workload(tmp_path: Path) -> None:
     claims.sync(there)
     clock.time_s += KEPT_S
     claims.sync(there)
-    assert [path.name for path in (tmp_path / "claims").iterdir()] == ["a"]
+    assert [path.name for path in (tmp_path / "claims").glob("[!.]*")] == ["a"]
 
 
 def test_an_expired_directory_goes_alone_once_no_instance_has_it(tmp_path: Path) -> None:
+    tmp_path /= "claims"
     claims, kept = (
         DataDirectories(tmp_path, HandClock()),
         KeptData(homes=frozenset("a"), expired=frozenset({"a/data-1", "b/data"})),

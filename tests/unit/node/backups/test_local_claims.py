@@ -12,8 +12,9 @@ from tests.doubles.clocks import LoopClock
 from tests.unit.node.instances.bindings import binding
 from tests.unit.node.world import HELLO, World
 from veil.agent.plan.keys import DesiredInstance
+from veil.agent.volumes.made_claims import NO_DISK, MadeClaims
 from veil.config import BackupSettings
-from veil.errors import Conflict, DeadlineExceeded, Forbidden, VeilError
+from veil.errors import Conflict, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
@@ -44,12 +45,14 @@ ORDER = BackupOrder(
 class DataNode:
     """Runs one replica of a StatefulSet. It is also the hook's session and an engine whose copy never ends."""
 
-    def __init__(self, *, code: int | None = 0, phase: str = "Running", has_directories: bool = True) -> None:
+    def __init__(
+        self, *, code: int | None = 0, phase: str = "Running", has_directories: bool = True, root: Path = Path("/claims")
+    ) -> None:
         self.world, self.code, self.events = World(), code, list[str]()
         me = cast(Any, self)
         self.desired: dict[ReplicaKey, DesiredInstance] = {}
         self.claims = LocalClaims(
-            Path("/claims"),
+            root,
             self.world.projection,
             me,
             here=HERE,
@@ -215,3 +218,15 @@ async def test_a_node_lists_only_for_itself_or_for_data_that_it_has_accepted(
     await asyncio.sleep(1)
     said = decode(await jobs.serve(*asked), BackupAnswer)
     assert (said.done, node.events, "has not accepted" in said.error) == (True, ["list"] if ground else [], not ground)
+
+
+async def test_a_claim_on_a_missing_disk_is_neither_empty_nor_copied_nor_restored(tmp_path: Path) -> None:
+    node = DataNode(root=tmp_path / "claims")
+    MadeClaims(tmp_path / "claims").provide(node.claims.directory(ORDER.claim))
+    assert await node.claims.is_empty(ORDER.claim)
+    (tmp_path / "claims").rename(tmp_path / "disk")
+    assert not await node.claims.is_empty(ORDER.claim)
+    for restoring in ((), (0,)):
+        node.steer(HERE, restoring)
+        with pytest.raises(NotFound, match=NO_DISK):
+            await node.claims.to_work_on(ORDER.claim, cast(Any, None), held=bool(restoring))

@@ -7,6 +7,7 @@ import sqlite3
 import stat
 import subprocess
 import sys
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from tests.seeds import SEED
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.store.database import open_durable
 from veil.store.journal import Binding, Journal, PendingTransaction, RestartRow, SpentRound, id_of
+from veil.store.journal.restarts import RunEnd
 from veil.store.journal.schema import MIGRATIONS
 from veil.types import Digest, Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Secret
 
@@ -419,3 +421,12 @@ def test_eight_workloads_take_twice_as_much_as_one_of_eight_replicas(path: Path)
         assert asked.allows(OTHER_PAYER, one, 1, now_s)
         asked.take(OTHER_PAYER, one, 1, now_s)
     assert not asked.allows(OTHER_PAYER, [ReplicaKey(ObjectId(b"p" * 32), Generation(99), 0)], 1, now_s)
+
+
+def test_restarts_of_0_7_0_keep_their_counts_and_get_ends(tmp_path: Path) -> None:
+    with closing(open_durable(tmp_path / "old.db", MIGRATIONS[:9])) as old:
+        old.execute("INSERT INTO restarts VALUES ('i', 'c', 3, 10.5, 40)")
+    with closing(Journal(tmp_path / "old.db")) as journal:
+        assert journal.restarts.get("i", "c") == RestartRow(3, 10.5, 40.0)
+        journal.restarts.put("i", "c", row := RestartRow(3, 10.5, 40.0, RunEnd("OOMKilled", 137, 10.5, 11.25)))
+        assert journal.restarts.get("i", "c") == row

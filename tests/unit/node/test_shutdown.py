@@ -1,0 +1,120 @@
+"""A machine's shutdown stops containers in order, and costs them no try."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.doubles.runtime import Behaviour
+from tests.unit.agent.host import Host
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.lifecycle import SleepAction
+from veil.errors import ContainerFailed, StorageUnavailable
+from veil.node.shutdown import Hooks, Shutdown, hooks_in
+from veil.store.journal import Binding
+from veil.wire.codec import encode
+from veil.wire.objects import Body
+
+pytestmark = pytest.mark.looptime
+
+
+@pytest.fixture
+async def host(tmp_path: Path) -> AsyncIterator[Host]:
+    made = Host(tmp_path / "logs")
+    yield made
+    await made.agent.close()
+
+
+def binding_of(one: DesiredInstance) -> Binding:
+    sealed: dict[str, Any] = {"template": encode(Body(spec={"template": dict(one.spec)})), "resources": encode(one.resources)}
+    return Binding(**one.key._asdict(), **sealed, state="bound", expires_s=0, workload=one.workload, namespace=one.namespace)
+
+
+async def boot(host: Host, *wanted: DesiredInstance) -> None:
+    await host.restart_agent()
+    host.want(*wanted)
+    await host.until(lambda: len(host.running()) == len(host.agent.statuses()) == len(wanted), 5)
+
+
+async def shut_down(host: Host, hooks: Hooks = ()) -> float:
+    """Returns how long it took."""
+    await host.agent.close()
+    began_s = asyncio.get_running_loop().time()
+    await Shutdown(host.runtime, "n1", host.journal.restarts, hooks).run(60)
+    assert not host.running()
+    return asyncio.get_running_loop().time() - began_s
+
+
+@pytest.mark.parametrize("reboots", [True, False])
+@pytest.mark.parametrize("code", [0, 143])
+@pytest.mark.parametrize(
+    "template",
+    [
+        {},
+        {"restartPolicy": "Never", "backoffLimit": 0},
+        {"initContainers": [{"name": "first", "image": "a", "command": ["serve"]}]},
+    ],
+)
+async def test_an_interrupted_run_begins_again_uncounted(host: Host, template: dict[str, Any], code: int, reboots: bool) -> None:
+    host.machine.behaviours["serve",] = Behaviour(on_sigterm=code)
+    await boot(host, wanted := host.instance(**template))
+    ran = host.running()
+    await shut_down(host)
+    if reboots:
+        host.machine.reboot()
+    await boot(host, wanted)
+    await asyncio.sleep(1)
+    assert host.running() == ran
+    assert not [said for _, said in host.heard if said.restarts or said.phase in ("Failed", "Succeeded")]
+    host.machine.finish(ran.pop(), 1)
+    await host.until(lambda: host.status().restarts == 1 or host.status().phase == "Failed", 5)
+
+
+@pytest.mark.parametrize(("asked_s", "given_s"), [(20, 20), (3600, 60)])
+async def test_all_get_their_grace_at_the_same_time_up_to_the_limit(host: Host, asked_s: int, given_s: int) -> None:
+    host.machine.behaviours["serve",] = Behaviour(on_sigterm=None)
+    await boot(host, *(host.instance(number, terminationGracePeriodSeconds=asked_s) for number in (1, 2)))
+    assert await shut_down(host) == pytest.approx(given_s, abs=1)
+
+
+async def test_hooks_come_from_the_journal_whatever_other_templates_say(host: Host) -> None:
+    hooked = host.instance(containers=[{"name": "main", "image": "a", "lifecycle": {"preStop": {"sleep": {"seconds": 7}}}}])
+    hooks = list(
+        hooks_in(map(binding_of, [host.instance(2, containers=[{"name": "main", "image": "a", "lifecycle": 1}]), hooked]))
+    )
+    assert hooks == [(host.id(), SleepAction(7))]
+    await boot(host, hooked)
+    assert await shut_down(host, hooks) == pytest.approx(7, abs=1)
+
+
+async def test_work_that_ended_beside_a_stopped_node_is_not_done_again(host: Host) -> None:
+    await boot(host, wanted := host.instance(restartPolicy="OnFailure"))
+    await host.agent.close()
+    host.machine.finish(host.id(), 0)
+    await shut_down(host)
+    host.machine.reboot()
+    await host.restart_agent()
+    host.want(wanted)
+    await host.until(lambda: host.status().phase == "Succeeded", 5)
+
+
+async def test_one_that_was_not_stopped_holds_up_no_other_and_ends_as_usual(host: Host) -> None:
+    await boot(host, *(wanted := [host.instance(number, restartPolicy="Never") for number in (1, 2)]))
+    host.machine.fail_next("stop", ContainerFailed("it hangs"))
+    with pytest.raises(ContainerFailed):
+        await shut_down(host)
+    (left,) = host.running()
+    await boot(host, *wanted)
+    host.machine.finish(left, 0)
+    await host.until(lambda: {host.status(1).phase, host.status(2).phase} == {"Running", "Succeeded"}, 5)
+
+
+async def test_a_full_disk_keeps_nothing_from_stopping(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_: object) -> None:
+        raise StorageUnavailable("the disk is full")
+
+    await boot(host, host.instance())
+    monkeypatch.setattr(host.journal.restarts, "put", full)
+    assert await shut_down(host) < 1

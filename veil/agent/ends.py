@@ -1,0 +1,65 @@
+"""Says how containers have ended. The journal keeps that, because a runtime forgets it at a restart and at a reboot. Pure."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from veil.agent.backoff import History
+from veil.agent.decisions import Observation, final, is_running
+from veil.agent.plan.probes import ContainerHealth
+from veil.agent.plan.spec import InstancePlan, Planned
+from veil.agent.status import COMPLETED, ERROR, OUT_OF_MEMORY
+from veil.runtime.ports import Container, ContainerState
+from veil.store.journal.restarts import NO_END, RunEnd
+from veil.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
+
+UNSEEN, UNSEEN_CODE = "Unknown", 255
+"""Kubernetes shows this reason and this exit code for an end that no process saw."""
+
+
+def last_end(container: Container, history: History) -> RunEnd:
+    """Returns the end to remember, now that the runtime says this of a container."""
+    if is_running(container):
+        return NO_END if history.interrupted else history.end  # a shutdown was cut short
+    if container.state is ContainerState.CREATED or history.interrupted or not history.started:
+        return history.end
+    if container.exit_code is None:
+        return history.end if history.has_ended else RunEnd(UNSEEN, UNSEEN_CODE, history.last_s)
+    reason = OOM_KILLED if container.out_of_memory else ERROR if container.exit_code else COMPLETED
+    if history.has_ended and history.end.reason == OOM_KILLED:  # its cgroup, which says so, may be gone by now
+        reason = OOM_KILLED
+    return RunEnd(reason, container.exit_code, history.last_s, container.finished_s)
+
+
+def as_remembered(plan: InstancePlan, planned: Planned, container: Container, history: History) -> Container:
+    """Returns the container with its exit code, if it had ended for good before the runtime forgot how."""
+    if container.state is not ContainerState.UNKNOWN or not history.has_ended or history.end.reason == UNSEEN:
+        return container
+    ended = replace(container, state=ContainerState.EXITED, exit_code=history.end.exit_code, finished_s=history.end.finished_s)
+    return ended if final(plan, planned, ended, history, ContainerHealth()) else container
+
+
+def lack_of_memory(message: str, seen: Observation) -> str:
+    """Returns the words to add to a status ``message`` that reports the end of a container which ran out of memory."""
+    killed = [name for name, history in seen.histories.items() if history.has_ended and history.end.reason == OOM_KILLED]
+    return OUT_OF_MEMORY if any(f"container {name} ended" in message for name in killed) else ""
+
+
+def container_reports(plan: InstancePlan, actual: Collection[Container], seen: Observation) -> tuple[ContainerReport, ...]:
+    """Returns what the readers of an Instance's logs learn of each container."""
+    there = {container.id: container for container in actual}
+
+    def report(planned: Planned) -> ContainerReport:
+        container, history = there.get(planned.spec.id), seen.histories[planned.name]
+        return ContainerReport(
+            name=planned.name,
+            restarts=max(0, history.count),
+            started_s=int(container.started_s) if container is not None and is_running(container) else 0,
+            is_over=final(plan, planned, container, history, seen.healths.get(planned.name, ContainerHealth())),
+            last_end=_reported(history.end) if history.end.reason else None,
+        )
+
+    return tuple(map(report, plan.everything))
+
+
+def _reported(end: RunEnd) -> ContainerEnd:
+    return ContainerEnd(reason=end.reason, exit_code=end.exit_code, started_s=int(end.started_s), finished_s=int(end.finished_s))

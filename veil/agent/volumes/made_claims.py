@@ -1,0 +1,87 @@
+"""Makes each claim's directory once, and tells a new claim from one whose data is missing.
+
+Claims may have a disk of their own, which can be mounted late. So the record of what was made lies beside that disk, and a file
+on the disk shows that it is there. Without the disk no new claim is made either: the mount would cover what a program wrote.
+"""
+
+import logging
+from collections.abc import Collection
+from pathlib import Path
+
+from veil.durable import make_folder, sync_folder
+from veil.errors import NotFound
+from veil.runtime.machine.disk_use import remove_tree
+
+log = logging.getLogger(__name__)
+
+DISK_MARK = ".disk"
+"""This file among the claims shows that their disk is there."""
+
+NO_DISK = "the disk with this node's claims is missing"
+NO_DIRECTORY = "its claim's directory is missing on this node"
+HINT = "ask the node's operator to mount the disk, or see docs/how-to/keep-data.md#if-the-disk-is-missing"
+
+
+class MadeClaims:
+    """Knows which directories ``HOME/NAME`` below ``root`` have existed. Every method blocks, and raises OSError."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._records = root.with_name(f"{root.name}-made")
+        """Has an empty directory for each, under the same path."""
+
+    def adopt(self) -> None:
+        """Records the directories that a release before 0.8.0, a restore or the operator has made."""
+        for directory in self._present():
+            self._keep(directory)
+
+    def provide(self, directory: Path, *, was_used: bool = False) -> None:
+        """Makes the directory if its claim is new. Raises NotFound if it is missing.
+
+        ``was_used``: a program has run on it, perhaps under a release that kept no record.
+        """
+        if not directory.is_dir():
+            if was_used and not self._has_disk():
+                make_folder(self._record(directory))
+            if self.is_missing(directory):
+                why = NO_DIRECTORY if self._has_disk() else NO_DISK
+                log.warning("a program waits for %s: %s", directory, why)
+                raise NotFound(why, hint=HINT)
+            directory.mkdir(parents=True)
+            directory.chmod(0o777)
+            for folder in directory.parents[:3]:  # after a power cut there must be no record without its directory
+                sync_folder(folder)
+        self._keep(directory)
+
+    def is_missing(self, directory: Path) -> bool:
+        """True if the directory is not there, and may have data."""
+        return not directory.is_dir() and (self._record(directory).exists() or self._lacks_disk())
+
+    def require_disk(self) -> None:
+        """Raises NotFound while the disk is missing."""
+        if self._lacks_disk():
+            raise NotFound(NO_DISK, hint=HINT)
+
+    def forget(self, *, paths: Collection[str], but_homes: Collection[str]) -> None:
+        """Forgets the directories at ``paths``, and the folders that are gone and not among ``but_homes``."""
+        if self._has_disk():
+            gone = [one.name for one in self._records.glob("*") if not (self._root / one.name).exists()]
+            for path in (*paths, *(home for home in gone if home not in but_homes)):
+                remove_tree(self._records / path)
+
+    def _keep(self, directory: Path) -> None:
+        if not (self._root / DISK_MARK).exists():
+            (self._root / DISK_MARK).touch()
+        make_folder(self._record(directory))
+
+    def _record(self, directory: Path) -> Path:
+        return self._records / directory.parent.name / directory.name
+
+    def _present(self) -> list[Path]:
+        return [one for one in self._root.glob("*/[!.]*") if one.is_dir()]
+
+    def _has_disk(self) -> bool:
+        return (self._root / DISK_MARK).exists() or bool(self._present())
+
+    def _lacks_disk(self) -> bool:
+        return self._records.exists() and not self._has_disk()

@@ -1,0 +1,75 @@
+"""Home nodes ask the winners which container of an Instance has ended, and why."""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable, Mapping, Sequence
+
+from veil.access.access import Access
+from veil.agent.status import same
+from veil.errors import VeilError
+from veil.identity import peer_id_text
+from veil.mesh.ports import Mesh
+from veil.node.instances.reports import InstanceReports
+from veil.node.peers.words import ASKED_AGAIN_S, DEADLINE_S
+from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
+from veil.wire.codec import decode, encode
+from veil.wire.peers.containers import REPLICAS_MAX, ContainerReport, ContainersAnswer, ContainersQuestion
+from veil.wire.placement.rounds import InstanceStatus
+
+log = logging.getLogger(__name__)
+
+CONTAINERS = "containers/1"
+
+Reports = tuple[ContainerReport, ...]
+
+
+class MeshContainers:
+    """Answers home nodes. Where this node is one, :meth:`sync` asks once for each status that follows a container's end."""
+
+    def __init__(
+        self, *, mesh: Mesh, access: Access, clock: Clock, here: Callable[[ReplicaKey], Reports], reports: InstanceReports
+    ) -> None:
+        self._mesh = mesh
+        self._access = access
+        self._clock = clock
+        self._here = here
+        self._reports = reports
+        self._asked: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
+        """By replica: at which status its winner was asked, and when it is asked again because it had no answer."""
+        mesh.serve(CONTAINERS, self._serve)
+
+    async def sync(self) -> None:
+        """Asks each winner for up to REPLICAS_MAX replicas. The next call asks for the rest."""
+        now_s, ended = self._clock.monotonic_s(), self._reports.with_ends()
+        self._asked = {key: asked for key, asked in self._asked.items() if key in ended}
+        due: dict[PeerId, dict[ReplicaKey, InstanceStatus]] = {}
+        for key, (peer, status) in ended.items():
+            before, again_s = self._asked.get(key, (None, now_s))
+            if (now_s >= again_s or not same(before, status)) and self._mesh.peer_id in self._access.homes(key.namespace_id):
+                due.setdefault(peer, {})[key] = status
+        await asyncio.gather(*(self._learn(peer, statuses) for peer, statuses in due.items()))
+
+    async def _learn(self, peer: PeerId, statuses: Mapping[ReplicaKey, InstanceStatus]) -> None:
+        keys = list(statuses)[:REPLICAS_MAX]
+        answers = dict(zip(keys, await self._ask(peer, keys), strict=False))
+        for key in keys:
+            if containers := answers.get(key):
+                self._reports.show_containers(key, peer, containers)
+            self._asked[key] = statuses[key], math.inf if containers else self._clock.monotonic_s() + ASKED_AGAIN_S
+
+    async def _ask(self, peer: PeerId, keys: Sequence[ReplicaKey]) -> Sequence[Reports]:
+        if peer == self._mesh.peer_id:
+            return list(map(self._here, keys))
+        question = encode(ContainersQuestion(replicas=tuple(keys)))
+        try:
+            return decode(await self._mesh.request(peer, CONTAINERS, question, deadline_s=DEADLINE_S), ContainersAnswer).replicas
+        except VeilError as error:  # a node before 0.8.0 never answers
+            log.debug("%s does not report its containers: %s", peer_id_text(peer)[-8:], error.message)
+            return ()
+
+    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+        asked = decode(payload, ContainersQuestion).replicas
+        keys = [ReplicaKey(ObjectId(of), Generation(generation), replica) for of, generation, replica in asked]
+        found = (self._here(key) if self._access.told(CONTAINERS, peer, key.namespace_id) else () for key in keys)
+        return encode(ContainersAnswer(replicas=tuple(found)))

@@ -1,0 +1,62 @@
+"""Lets home nodes ask the winners how each container of a replica fares.
+
+A status goes to coordinators too, who must learn neither the containers' names nor that one lacks memory.
+"""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.wire.codec import Message
+from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes32, UInt
+
+REPLICAS_MAX = 128
+"""How many replicas one question may name. The largest answer then fits into one message."""
+
+CONTAINERS_MAX = 32
+"""A template has no more containers."""
+
+OOM_KILLED = "OOMKilled"
+
+_Moment = Annotated[int, Meta(ge=0, lt=2**36)]
+"""Unix seconds that a date can show; 0 = unknown."""
+
+_Replica = tuple[Bytes32, UInt, Index]
+"""The workload, the generation and the number."""
+
+
+class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
+    """Says how one run of a container ended."""
+
+    reason: Annotated[str, Meta(max_length=64)]
+    exit_code: Annotated[int, Meta(ge=-(2**31), lt=2**31)]
+    started_s: _Moment
+    finished_s: _Moment
+
+
+class ContainerReport(Message, frozen=True, tag="veil/container-report.1"):
+    """Says how one container fares."""
+
+    name: Annotated[str, Meta(max_length=253)]
+    restarts: UInt = 0
+    started_s: _Moment = 0
+    """When its present run began; 0 while it does not run."""
+    is_over: bool = False
+    """True if it is not started again."""
+    last_end: ContainerEnd | None = None
+
+
+_Reports = Annotated[tuple[ContainerReport, ...], Meta(max_length=CONTAINERS_MAX)]
+
+
+class ContainersQuestion(Message, frozen=True, tag="veil/containers-question.1"):
+    """Asks for the containers of these replicas."""
+
+    replicas: Annotated[tuple[_Replica, ...], Meta(max_length=REPLICAS_MAX)]
+
+
+class ContainersAnswer(Message, frozen=True, tag="veil/containers-answer.1"):
+    """Lists the containers in the order of the question; none for a replica whose logs the asker may not read."""
+
+    replicas: Annotated[tuple[_Reports, ...], Meta(max_length=REPLICAS_MAX)]
