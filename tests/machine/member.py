@@ -32,6 +32,7 @@ VEIL_FINALITY=latest
 VEIL_API_LISTEN=0.0.0.0:6443
 VEIL_API_NAMES={GUEST}
 VEIL_HOST_PORTS=8080
+VEIL_NODE_LABELS=veil.dev/ask-freely=yes
 VEIL_BACKUP_FOLDERS={COPIES}
 VEIL_GIT_PATHS={REPOSITORIES}
 VEIL_NFS_MOUNTS={GUEST}:{EXPORT}={MOUNTED}
@@ -84,7 +85,6 @@ class Member:
 
     def found_cluster(self) -> None:
         asyncio.run(up(self.layout, DevPlan(nodes=3, runtime="process", settings=lambda _: OUTSIDE), Steps()))
-        self._administer("policy", "set", "--min-candidates", "1")
 
     def join(self) -> None:
         record, guest = self.layout.existing(), self.guest

@@ -34,12 +34,12 @@ def test_a_claim_is_backed_up_and_restored(member: Member) -> None:
     kept["metadata"]["annotations"] = {"veil.dev/backup": "daily"}
     secret = manifest("v1", "Secret", "veil-backup", stringData={"RESTIC_REPOSITORY": COPIES, "RESTIC_PASSWORD": "k" * 64})
     with running(operator, secret, kept, deployment(container("kept"), volume={"persistentVolumeClaim": {"claimName": "kept"}})):
-        operator.shell("kept", "echo right > /data/row; mkdir -m 2775 /data/shared")
+        operator.shell("kept", "echo right > /data/row; chown 33 /data/row; chmod 640 /data/row")
         operator.veil("backup", "now", "pvc/kept")
         operator.shell("kept", "echo wrong > /data/row")
         operator.veil("restore", "pvc/kept", "--yes")
         data = f"/proc/{soon(lambda: pid_of(member.guest, 'kept'), 'it runs again')}/root/data"
-        assert member.guest.run(f"cat {data}/row; stat -c %a {data}/shared").split() == ["right", "2775"]
+        assert member.guest.run(f"cat {data}/row; stat -c %u:%a {data}/row").split() == ["right", "33:640"]
 
 
 def test_a_site_from_a_followed_repository_answers_at_port_80(member: Member) -> None:

@@ -126,7 +126,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "VolumeUnavailable": (
         Cause.CONTAINER,
         "Its node does not allow or does not have one of its volumes, or the NFS server does not answer. The message says which.",
-        "Ask the node's operator to add the path to VEIL_HOST_PATHS or VEIL_NFS_MOUNTS, or use a PersistentVolumeClaim.",
+        "Ask the node's operator to mount the disk of a claim, or to add the path to VEIL_HOST_PATHS or VEIL_NFS_MOUNTS.",
     ),
     "RuntimeClassUnavailable": (
         Cause.CONTAINER,
@@ -163,7 +163,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "InvalidTemplate": (Cause.CONTAINER, "Its node cannot run its template.", "Correct the template, and apply it again."),
     "ContainerLost": (
         Cause.CONTAINER,
-        "Its container vanished without an exit code, for example in a reboot.",
+        "Its container vanished without an exit code, for example in a power cut.",
         "Nothing: the node restarts it if its restartPolicy says so.",
     ),
     "RuntimeUnavailable": (

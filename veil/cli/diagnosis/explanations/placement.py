@@ -8,7 +8,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "NoNodeFits": (
         Cause.NONE_FITS,
         "No candidate has room for it, or has what it needs on the machine: a free port, a directory, an NFS mount or the "
-        "host network.",
+        "host network. Another organisation's node accepts a claim only if it has the label veil.dev/ask-freely.",
         "Ask for less, make room, or add a node. Veil retries when a replica ends or a node joins, and otherwise about once an "
         "hour, because each try costs decryptions.",
     ),
