@@ -102,9 +102,9 @@ def finish() -> None:
         systemctl enable systemd-networkd systemd-resolved
         systemctl mask apt-daily.timer apt-daily-upgrade.timer
         systemctl disable haproxy
-        ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
         apt-get clean
         apt-get install --download-only --no-install-recommends {LATER}
+        ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
         mkdir -p /root/.ssh
     """)
     for name, text in {**FILES, "root/.ssh/authorized_keys": KEY.with_suffix(".pub").read_text()}.items():

@@ -33,7 +33,7 @@ def _numbers(version: str) -> list[int]:
 
 @functools.cache
 def processor() -> list[str]:
-    """Returns QEMU's options for KVM, if a kernel gets as far as missing its disk with them: nested, KVM may only seem to work."""
+    """Returns the options for KVM if a kernel gets as far as missing its disk with them: nested KVM may only seem to work."""
     kvm = ["-accel", "kvm", "-cpu", "host"]
     trial = [*QEMU, *kvm, "-m", "512", "-kernel", f"{ROOT}/boot/vmlinuz-{kernels()[0]}", "-serial", "stdio"]
     trial += ["-append", "console=ttyS0 panic=-1"]
