@@ -8,6 +8,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
+from veil.wire.names import DOTTED, NAME_MAX_CHARS
 from veil.wire.placement.rounds import Index
 from veil.wire.scalars import Bytes32, UInt
 
@@ -29,7 +30,7 @@ _Replica = tuple[Bytes32, UInt, Index]
 class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
     """Says how one run of a container ended."""
 
-    reason: Annotated[str, Meta(max_length=64)]
+    reason: Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=r"^[-A-Za-z0-9]+\Z")]
     exit_code: Annotated[int, Meta(ge=-(2**31), lt=2**31)]
     started_s: _Moment
     finished_s: _Moment
@@ -38,7 +39,7 @@ class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
 class ContainerReport(Message, frozen=True, tag="veil/container-report.1"):
     """Says how one container fares."""
 
-    name: Annotated[str, Meta(max_length=253)]
+    name: Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=DOTTED)]
     restarts: UInt = 0
     started_s: _Moment = 0
     """When its present run began; 0 while it does not run."""

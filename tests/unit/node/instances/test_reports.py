@@ -31,9 +31,10 @@ from veil.rollout.lives import changed, ended
 from veil.rollout.status import workload_status
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow
-from veil.types import Address, Obj, ObjectId
+from veil.types import Address, Obj, ObjectId, ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.objects import Body, object_id
+from veil.wire.peers.containers import ContainerReport
 from veil.wire.placement.rounds import Bound, Countersigned, InstanceStatus, Leaf
 
 pytestmark = pytest.mark.looptime
@@ -153,7 +154,8 @@ async def test_what_coordinators_have_signed_has_no_place_in_the_log_yet(world: 
 async def test_every_field_of_the_status_is_said(world: World) -> None:
     """Only the generation of a condition is not: an Instance has one."""
     world.register(world.other, name="node-2")
-    world.reports.report(HELLO, FIRST, 0, RUNNING, bound(world.other.peer_id))
+    world.reports.report(HELLO, FIRST, 0, InstanceStatus(phase="Running", restarts=1, started_s=1), bound(world.other.peer_id))
+    world.reports.show_containers(ReplicaKey(HELLO, FIRST, 0), world.other.peer_id, [ContainerReport(name="main")])
     said, known = first(world)["status"], schema("Instance")["properties"]["status"]["properties"]
     assert set(said) == set(known)
     assert set(said["placement"]) == set(known["placement"]["properties"])

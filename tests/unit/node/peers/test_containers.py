@@ -91,5 +91,5 @@ async def test_a_node_that_may_not_read_logs_gets_nothing(scene: Scene) -> None:
 
 
 def test_the_largest_answer_fits_into_a_message() -> None:
-    answer = ContainersAnswer(replicas=((replace(GREEDY, name="n" * 253),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX)
+    answer = ContainersAnswer(replicas=((replace(GREEDY, name="n" * 63),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX)
     assert decode(encode(answer), ContainersAnswer) == answer
