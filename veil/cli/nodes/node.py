@@ -108,7 +108,8 @@ def stop_containers(directory: Path, grace_max: str) -> None:
     The unit veil-containers runs this when the machine shuts down. The node starts the containers again, and counts no failure.
     """
     from veil.config import load_settings
-    from veil.node import log_lines, shutdown
+    from veil.node import log_lines
+    from veil.node.instances import shutdown
     from veil.node.lock import only_node
 
     settings, grace_max_s = load_settings(directory), parse_duration(grace_max)

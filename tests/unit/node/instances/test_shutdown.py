@@ -12,7 +12,7 @@ from tests.unit.agent.host import Host
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.lifecycle import SleepAction
 from veil.errors import ContainerFailed, StorageUnavailable
-from veil.node.shutdown import Hooks, Shutdown, hooks_in
+from veil.node.instances.shutdown import Hooks, Shutdown, hooks_in
 from veil.store.journal import Binding
 from veil.wire.codec import encode
 from veil.wire.objects import Body
