@@ -1,4 +1,4 @@
-"""A committee file: who is to hold shares, and whether their evaluators can agree bit for bit.
+"""Reads a committee file, which names the holders of key shares, and checks that their evaluators can agree bit for bit.
 
 Each member's entry is a report that its own node signed. A ceremony is refused before it begins when too few members share a
 determinism class, because members of different classes can never check each other's evaluations.
@@ -17,8 +17,9 @@ from nacl.public import PublicKey, SealedBox
 from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid, Untrusted
 from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity, parse_peer_id, peer_id_text
-from veil.manifest.parse import Located, load
+from veil.manifest.parse import load
 from veil.manifest.validation.validate import validate
+from veil.manifest.values.located import Located
 from veil.types import ClusterId, Digest, Epoch, PeerId
 from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.nodes import ClassReport, SealingReport

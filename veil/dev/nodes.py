@@ -1,4 +1,4 @@
-"""One node of a development cluster: its containerd, its process, and when it is ready."""
+"""Starts one node of a development cluster with its containerd, and says when the node is ready."""
 
 import asyncio
 import socket
@@ -81,8 +81,8 @@ def api_of(node: NodeRecord) -> ApiClient:
 OWN_CONDITION = "ChainSynced"
 """Written by the node about itself, with all its others at once. A Node object without it says what others see alone."""
 
-MEANT = {("Eligible", "Cordoned")}
-"""Conditions that somebody wants unmet: the node takes replicas again when they say so."""
+MEANT = {("Eligible", "Cordoned"), ("LimitsEnforced", "LimitMissing")}
+"""A node is ready without these conditions: its operator wants the first unmet, and waiting does not mend the second."""
 
 
 async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection[str] = ()) -> None:

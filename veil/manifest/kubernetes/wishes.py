@@ -1,4 +1,4 @@
-"""Sets aside what Kubernetes' kinds wish for, where a cluster cannot honour it: the object is accepted, with a warning.
+"""Sets aside the preferences in Kubernetes' kinds that a cluster cannot honour: the object is accepted, with a warning.
 
 Wishes are topology spread constraints, a preferred anti-affinity, and the annotation that starts all pods together. Charts write
 the first two by default, so a cluster that still allows older nodes has to accept them. The translation knows no cluster. It
@@ -11,8 +11,8 @@ from veil.manifest.kubernetes import bare_pods, cronjobs, daemonsets, deployment
 from veil.manifest.kubernetes.pod_owners import TOGETHER, PodOwner
 from veil.manifest.kubernetes.pod_placement import apart_of
 from veil.manifest.kubernetes.spreading import wishes_of
-from veil.manifest.parse import Path
 from veil.manifest.placement import group_remarks
+from veil.manifest.values.located import Path
 from veil.types import Obj
 
 _KINDS: tuple[tuple[PodOwner, Callable[[Path], Path]], ...] = (
