@@ -103,7 +103,7 @@ Veil accepts and shows `autoscaling/v2` and `autoscaling/v1`.
 
 - `veil apply -f FILE`, `kubectl apply -f FILE` and `kubectl autoscale` create it. `veil get hpa` shows use and targets, and
   `veil describe hpa NAME` its conditions. `veil delete hpa/NAME` deletes it and leaves the replicas as they are.
-- The first home node that is alive and runs 0.6.0 or later acts. Its operator needs the right to write in the namespace, and
+- The first home node that is alive acts. Its operator needs the right to write in the namespace, and
   pays for one transaction with each change.
 - The object is sealed to the home nodes. Its status is there too, for accounts that may view the namespace. **The number of
   replicas is on the chain**, so every reader sees when the load rises and falls, and roughly how far.
@@ -135,8 +135,6 @@ at most half of it, which leaves the rest for rollouts and repairs. Their unused
 |---|---|---|
 | has no `replicas` | The number stays. | The number stays. |
 | has `replicas` | The number is overwritten; a home node warns. | The number stays, unless it is or becomes 0; an event warns. |
-
-Nodes before 0.6.0 know no autoscalers: they reset the number, and refuse a commit that has an autoscaler.
 
 ## Conditions
 
