@@ -8,6 +8,7 @@ from dataclasses import MISSING, fields
 from pathlib import Path
 
 from docs.reference import cli_page, kind_pages, kubernetes_page
+from docs.reference.markdown import table
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
 from veil.cli.diagnosis.explanations import EXPLANATIONS, clusters, copies, gitops, instances, network, placement
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings
@@ -19,6 +20,11 @@ def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
+        "../how-to/connect-workloads.md": {
+            "Fields of a Service": kind_pages.fields("Service"),
+            "Fields of a NetworkPolicy": kind_pages.fields("NetworkPolicy"),
+        },
+        "../how-to/publish-a-web-site.md": {"Fields of an Ingress": kind_pages.fields("Ingress")},
         "readers.md": {"Who reads what": _readers(), "By request": _requests()},
         "conditions.md": _reasons(),
         "kubernetes-fields.md": kubernetes_page.tables(),
@@ -26,7 +32,7 @@ def pages() -> dict[str, str]:
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),
             "In a Kubernetes cluster": _settings(KubernetesSettings),
-            "Copies of claims": _settings(BackupSettings),
+            "Backups": _settings(BackupSettings),
         },
     }
     return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()} | kind_pages.pages()
@@ -36,10 +42,9 @@ def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
     """The page as it is, with the first table below each of these headings as it is to be."""
     text = (FOLDER / name).read_text()
     for heading, rows in tables.items():
-        table = "".join(f"| {' | '.join(row)} |\n" for row in (rows[0], ["---"] * len(rows[0]), *rows[1:]))
         before, title, below = text.partition(f"# {heading}\n")
         above, rest = re.split(r"(?m)(?:^\|.*\n)+", below, maxsplit=1)  # fails if the heading or its table is gone
-        text = before + title + above + table + rest
+        text = before + title + above + table(rows) + rest
     return text
 
 
@@ -53,7 +58,7 @@ def _requests() -> list[list[str]]:
     rows = [["what", "requests between nodes", "kinds and paths of the API"]]
     for content in Content:
         asked = [name for name, told in REQUESTS.items() if content in told]
-        served = [name for table in (KINDS, SUBRESOURCES, ROUTES) for name, told in table.items() if told is content]
+        served = [name for paths in (KINDS, SUBRESOURCES, ROUTES) for name, told in paths.items() if told is content]
         rows.append([str(content), *(", ".join(f"`{name}`" for name in names) or "–" for names in (asked, served))])
     taken = ", ".join(f"`{name}`" for name, told in REQUESTS.items() if not told)
     return [*rows, ["whether the message was accepted", taken, "–"]]
@@ -68,7 +73,7 @@ def _reasons() -> dict[str, list[list[str]]]:
         "Service": {*network.SERVICES},
         "Ingress": {*network.SITES},
         "GitSource": {*gitops.SOURCES},
-        "Copies of a claim": {*copies.COPIES},
+        "Backups of a claim": {*copies.COPIES},
         "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
         "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }

@@ -1,10 +1,10 @@
-"""Makes a page for each kind that users write, from its schema and an example."""
+"""Makes the table of a kind's fields from its schema, and a page around it for kinds that no how-to describes."""
 
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from docs.reference.markdown import MADE, cell
+from docs.reference.markdown import MADE, cell, table
 from veil.manifest.schemas import schema
 
 MANIFESTS = Path(__file__).parents[2] / "manifests"
@@ -56,44 +56,6 @@ A CronJob starts a Workload on a schedule. Each run is a Workload of its own, na
 - The whole object is sealed to the home nodes. A run is as public as any other Workload with the same settings.
 """
 
-SERVICE = """# Service
-
-A Service is a name by which instances of a namespace reach the workloads with certain labels. Veil accepts and shows
-Kubernetes' own form.
-
-{example}
-
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete service/NAME` deletes it.
-- A workload whose containers list ports has a name even without a Service.
-  [Connect workloads](../how-to/connect-workloads.md) lists all names and explains how connections are routed.
-- The whole object is sealed to the namespace's home nodes.
-"""
-
-INGRESS = """# Ingress
-
-An Ingress lists the host names at which outside clients reach services of its namespace, by HTTP and HTTPS. Veil accepts and
-shows Kubernetes' own form.
-
-{example}
-
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete ingress/NAME` deletes it.
-- [Publish a web site](../how-to/publish-a-web-site.md) says which nodes listen at which ports, and where certificates come from.
-- The whole object is sealed to the namespace's home nodes.
-- Its condition `Ready` says whether everything that it describes works ([reasons](conditions.md#ingress)).
-"""
-
-
-NETWORKPOLICY = """# NetworkPolicy
-
-A NetworkPolicy limits the connections to and from instances of its namespace. Veil accepts and shows Kubernetes' own form.
-
-{example}
-
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete networkpolicy/NAME` deletes it.
-- [Connect workloads](../how-to/connect-workloads.md) explains how to use it, and what differs from Kubernetes.
-- The whole object is sealed to the namespace's home nodes.
-"""
-
 AUTOSCALER = """# HorizontalPodAutoscaler
 
 A HorizontalPodAutoscaler sets the number of replicas of a Deployment, a StatefulSet or a Workload by their use of CPU or memory.
@@ -121,8 +83,6 @@ Every 15 s (3 s in `dev`), each metric asks for `replicas * use / target`, round
 | a replica's node does not answer | It counts as idle when the others are busy, and as fully used otherwise. |
 | a metric has no figures at all | Other metrics can add replicas. None is removed. |
 | another home node takes over | The stabilisation windows begin again. |
-| a replica has no node yet | No replica is added. |
-| the workload has 0 replicas | The autoscaler pauses until you scale the workload up. |
 
 Where a workload may run on nodes of other organisations, each new replica counts against the owner's
 [hourly limit](../concepts/placement.md#limits-on-asking-other-organisations-nodes). All autoscalers of a namespace together use
@@ -149,12 +109,12 @@ at most half of it, which leaves the rest for rollouts and repairs. Their unused
 | `ScalingActive` | `ValidMetricFound` | The autoscaler has figures. |
 | | `FailedGetResourceMetric`, `FailedGetContainerResourceMetric` | A container names no request, or no replica has figures yet. |
 | | `FailedGetPodsMetric`, `FailedGetObjectMetric`, `FailedGetExternalMetric` | Veil does not measure this metric. Remove it. |
-| | `ScalingDisabled` | The workload has 0 replicas. |
+| | `ScalingDisabled` | The workload has 0 replicas. The autoscaler pauses until you scale it up. |
 | | `AmbiguousSelector` | Several autoscalers name the workload, and none acts. Delete all but one. |
 | `ScalingLimited` | `DesiredWithinRange` | Nothing holds the number back. |
 | | `TooFewReplicas`, `TooManyReplicas` | `minReplicas` or `maxReplicas` does. |
 | | `ScaleUpLimit`, `ScaleDownLimit` | A policy of `behavior` does. |
-| | `ReplicasWait` | A replica has no node. `veil why` says what it waits for. |
+| | `ReplicasWait` | A replica has no node, so none is added. `veil why` says what it waits for. |
 | | `HourlyLimit` | The autoscalers have used their share, or a replica of the namespace waits for the hourly limit. |
 """
 
@@ -164,36 +124,40 @@ def pages() -> dict[str, str]:
     return {
         "workload.md": _kind("Workload", WORKLOAD, "hello.yaml", without="spec.template"),
         "cronjob.md": _kind("CronJob", CRONJOB, "cronjob.yaml", without="spec.workload"),
-        "service.md": _kind("Service", SERVICE, "service.yaml"),
-        "ingress.md": _kind("Ingress", INGRESS, "ingress.yaml"),
-        "networkpolicy.md": _kind("NetworkPolicy", NETWORKPOLICY, "networkpolicy.yaml"),
         "autoscaler.md": _kind("HorizontalPodAutoscaler", AUTOSCALER, "autoscaler.yaml", lists=True),
         "namespace.md": _kind("Namespace", NAMESPACE, "namespace.yaml"),
     }
 
 
+def fields(kind: str, without: str = "", *, lists: bool = False) -> list[list[str]]:
+    """Returns the table of a kind's fields, head first; with ``lists`` also the fields of lists' items.
+
+    Fields that repeat those of an earlier one are listed once.
+    """
+    listed: dict[str, str] = {}
+
+    def rows(part: dict[str, Any], path: str) -> Iterator[list[str]]:
+        for name, below in part.get("properties", {}).items():
+            here = f"{path}.{name}"
+            first = listed.setdefault(repr(below["properties"]), here) if "properties" in below else here
+            yield [f"`{here}`", _type(below), cell(_said(below) + ("" if first == here else f" Fields as in `{first}`."))]
+            if first == here and here != without and name != "conditions":
+                yield from rows(below, here)
+                yield from rows(below.get("items", {}) if lists else {}, f"{here}[]")
+
+    parts = schema(kind)["properties"]
+    return [["field", "type", "meaning"], *rows(parts["spec"], "spec"), *rows(parts.get("status", {}), "status")]
+
+
 def _kind(kind: str, introduction: str, manifest: str, without: str = "", *, lists: bool = False) -> str:
     example = f"```yaml\n{(MANIFESTS / manifest).read_text().strip()}\n```"
-    rows = ["| field | type | |", "|---|---|---|"]
-    for part in ("spec", "status"):
-        rows += _fields(schema(kind)["properties"].get(part, {}), part, without, lists=lists)
-    return "\n".join([introduction.format(example=example), f"## Fields\n\n{MADE}\n", *rows, ""])
-
-
-def _fields(part: dict[str, Any], path: str, without: str, *, lists: bool) -> Iterator[str]:
-    """Yields a row for each field; with ``lists`` also for the fields of lists' items."""
-    for name, below in part.get("properties", {}).items():
-        here = f"{path}.{name}"
-        yield f"| `{here}` | {_type(below)} | {cell(_said(below))} |"
-        if here != without and name != "conditions":
-            yield from _fields(below, here, without, lists=lists)
-            yield from _fields(below.get("items", {}) if lists else {}, f"{here}[]", without, lists=lists)
+    return f"{introduction.format(example=example)}\n## Fields\n\n{MADE}\n\n{table(fields(kind, without, lists=lists))}"
 
 
 def _type(part: dict[str, Any]) -> str:
-    kind = str(part.get("type", "object"))
-    if part.get("type") == ["string", "integer", "number"]:
-        return "quantity"
+    kind: str | list[str] = part.get("type", "object")
+    if isinstance(kind, list):
+        return "quantity" if kind == ["string", "integer", "number"] else " or ".join(kind)
     return f"list of {_type(part['items'])}s" if kind == "array" and "items" in part else kind
 
 

@@ -8,6 +8,8 @@ import pytest
 from tests.organisations.pages import DOCS, PAGES, Block, blocks
 from veil.cli.main import veil
 
+WITH_COMMANDS = [*PAGES, "reference/compatibility.md", "reference/gitsource.md"]
+
 EXPORTED = "VEIL_DIR"
 """The pages export it once; commands that read it need no ``--dir``."""
 
@@ -43,13 +45,13 @@ def wrong(words: list[str], *, whole: bool = True) -> str:
     return ""
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", WITH_COMMANDS)
 def test_commands_are_as_today_s_program_takes_them(page: str) -> None:
     found = [(block, words, wrong(words)) for block in blocks(page) for words in block.commands()]
     assert not [f"{block}: veil {' '.join(words)}: {why}" for block, words, why in found if why]
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", WITH_COMMANDS)
 def test_commands_in_sentences_exist(page: str) -> None:
     prose = re.sub(r"^```.*?^```", "", (DOCS / page).read_text(), flags=re.S | re.M)
     said = "".join(f"{one}\n" for one in re.findall(r"`(veil [a-z][^`\n]*)`", prose))
