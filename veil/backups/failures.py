@@ -1,4 +1,4 @@
-"""Why a copy or a restore fails. The reasons are stable: statuses show them, and docs/reference/backups.md lists them."""
+"""Why a copy or a restore fails. The reasons are stable: statuses show them (docs/how-to/back-up-and-restore.md)."""
 
 from enum import StrEnum
 

@@ -81,7 +81,7 @@ async def test_copies_of_an_emptied_claim_leave_the_last_one_with_data(claim: Co
 
 async def test_restic_alone_restores_as_the_manual_says(claim: CopiedClaim) -> None:
     await claim.copy()
-    manual = (Path(__file__).parents[3] / "docs" / "reference" / "backups.md").read_text()
+    manual = (Path(__file__).parents[3] / "docs/how-to/back-up-and-restore.md").read_text()
     script = manual.partition("## Restore by hand")[2].split("```")[1]
     path = f"{Path(shutil.which(claim.settings.restic) or '').parent}:{os.environ['PATH']}"
     variables = {"PATH": path, "HOME": str(claim.home), "KEY": KEY, "PLACE": str(claim.folder)}

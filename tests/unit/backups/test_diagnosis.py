@@ -35,7 +35,7 @@ def test_a_node_that_cannot_confine_restic_says_so() -> None:
 
 
 def test_the_manual_has_every_reason_and_each_has_a_next_step() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "reference" / "backups.md").read_text().partition("## Reasons")[2]
+    page = (Path(__file__).parents[3] / "docs/how-to/back-up-and-restore.md").read_text().partition("## Reasons")[2]
     assert re.findall(r"^\| `(\w+)` \|", page, re.M) == [why.value for why in BackupReason if BackupFailed(why, "").hint]
 
 

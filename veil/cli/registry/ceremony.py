@@ -73,9 +73,7 @@ def _required(context: click.Context, option: click.Parameter, value: Path | Non
     type=click.Path(path_type=Path),
     help="a KeyPlan file, or one of designated, precise, small, standard",
 )
-@click.option(
-    "--open-marks", is_flag=True, help="make an epoch that nodes before 0.5.0 can use, and that shows the committee more"
-)
+@click.option("--open-marks", is_flag=True, help="make an epoch that older nodes can use, and that shows the committee more")
 @click.option("--out", type=PATH, help="a new directory for the files to publish (default: ./epoch-NUMBER)")
 @output_option
 @directory_option
@@ -99,7 +97,7 @@ def ceremony(
 
     With --dealer, nodes of different organisations make the keys jointly, and the secret key is never on any machine. Each
     dealer's operator runs the same command while its node runs. After an interruption or a time-out, run it again to resume.
-    Every node of the cluster needs 0.7.0 or later. The exit code is 2 if a dealer is missing, and 3 if one has cheated.
+    The exit code is 2 if a dealer is missing, and 3 if one has cheated.
 
     Without --dealer, this machine makes the keys alone and destroys the secret. All members trust it while the command runs:
     a program that can read its memory gets the key.
@@ -108,7 +106,7 @@ def ceremony(
     epoch, unless it newly lets one organisation decrypt alone: see `veil key consent`.
 
     The epoch seals its marks: each node opens only its own part of a decision. The command refuses that while the node in --dir
-    does not know that every member of the cluster runs 0.5.0 or later, and every member of the committee 0.8.0 or later.
+    does not know that every member is new enough. docs/reference/compatibility.md says which release each kind of epoch needs.
     """
     if give_up:
         _give_up(directory, output)

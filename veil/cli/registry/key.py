@@ -63,7 +63,7 @@ key.add_command(accept)
 @key.command(short_help="print this node's entry for a committee file")
 @click.option("--parameters", type=click.Choice(["plain", "flooded"]), help="the ceremony's parameter set")
 @click.option("--epoch", type=click.IntRange(1), help="the number of the ceremony's epoch (default: the next one)")
-@click.option("--no-one-time-key", is_flag=True, help="print an entry for a ceremony that a release before 0.7.0 holds")
+@click.option("--no-one-time-key", is_flag=True, help="print an entry for a ceremony that a release without such keys holds")
 @directory_option
 def classes(parameters: str | None, epoch: int | None, no_one_time_key: bool, directory: Path) -> None:
     """Find the determinism classes that this machine reaches, and print its signed entry for a committee file.
@@ -113,9 +113,8 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
 
     The other nodes fetch the files from that node. The first epoch is active at once. A later one waits for `veil key activate`.
     Nodes use an epoch only with the operators' consent: see `veil key consent`.
-    An epoch that seals its marks is refused while a member of the cluster is older than 0.5.0, or its version is unknown.
-    An epoch of several dealers needs 0.7.0, and the signatures of all its dealers, which are members of different organisations.
-    The committee of an epoch that this release made needs 0.8.0.
+    An epoch is refused while a member is too old for it, or its version is unknown (docs/reference/compatibility.md).
+    An epoch of several dealers needs the signatures of all its dealers, which are members of different organisations.
     """
     asyncio.run(_publish(epoch_directory, keystore, directory))
 

@@ -149,7 +149,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 def set_(output: str, keystore: Path | None, directory: Path, force: bool, **given: Any) -> None:
     """Change the given settings of the policy, and keep the others. Nodes follow within a block.
 
-    From the least version 0.8.0 on, nodes apply a weaker limit only after a notice, by default of three days. That also holds
+    With a current least version, nodes apply a weaker limit only after a notice, by default of three days. That also holds
     for undoing a stricter one.
 
     The active key epoch must have circuits for the profile, or nothing is placed: see `veil key show`. Update all nodes to this
