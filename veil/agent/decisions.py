@@ -173,8 +173,8 @@ def final(plan: InstancePlan, planned: Planned, container: Container | None, his
     policy = policy_of(plan, planned)
     if policy is RestartPolicy.ALWAYS or not (history.started if container is None else container.state in ENDED):
         return False
-    if history.interrupted:
-        return False
+    if history.interrupted:  # its owner may rely on a single run
+        return policy is RestartPolicy.NEVER and not _has_tries(plan, planned, history)
     succeeded = container is not None and container.exit_code == 0 and health.failed is None
     said = verdict_on(plan, planned, container)
     return succeeded or said is Says.FAIL or (said is Says.COUNT and not _has_tries(plan, planned, history))

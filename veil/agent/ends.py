@@ -32,7 +32,8 @@ def last_end(container: Container, history: History) -> RunEnd:
 
 def as_remembered(plan: InstancePlan, planned: Planned, container: Container, history: History) -> Container:
     """Returns the container with its exit code, if it had ended for good before the runtime forgot how."""
-    if container.state is not ContainerState.UNKNOWN or not history.has_ended or history.end.reason == UNSEEN:
+    is_cut_short = history.interrupted and container.state is ContainerState.EXITED  # its answer to SIGTERM is no result
+    if not (container.state is ContainerState.UNKNOWN or is_cut_short) or not history.has_ended or history.end.reason == UNSEEN:
         return container
     ended = replace(container, state=ContainerState.EXITED, exit_code=history.end.exit_code, finished_s=history.end.finished_s)
     return ended if final(plan, planned, ended, history, ContainerHealth()) else container

@@ -63,7 +63,7 @@ async def test_a_shutdown_runs_the_hook_and_stops_sidecars_last_and_all_come_bac
         machine,
         containers=[shell("main", script.format("main"), lifecycle=hook)],
         initContainers=[shell("side", script.format("side"), restartPolicy="Always")],
-        restartPolicy="Never",
+        restartPolicy="OnFailure",
         terminationGracePeriodSeconds=20,
     )
     machine.journal.bindings.put(binding_of(one))

@@ -53,7 +53,7 @@ async def shut_down(host: Host, hooks: Hooks = ()) -> float:
     "template",
     [
         {},
-        {"restartPolicy": "Never", "backoffLimit": 0},
+        {"restartPolicy": "Never", "backoffLimit": 1},
         {"initContainers": [{"name": "first", "image": "a", "command": ["serve"]}]},
     ],
 )
@@ -70,6 +70,19 @@ async def test_an_interrupted_run_begins_again_uncounted(host: Host, template: d
     assert not [said for _, said in host.heard if said.restarts or said.phase in ("Failed", "Succeeded")]
     host.machine.finish(ran.pop(), 1)
     await host.until(lambda: host.status().restarts == 1 or host.status().phase == "Failed", 5)
+
+
+@pytest.mark.parametrize("reboots", [True, False])
+async def test_a_program_that_may_run_only_once_has_failed(host: Host, reboots: bool) -> None:
+    host.machine.behaviours["serve",] = Behaviour(on_sigterm=0)
+    await boot(host, wanted := host.instance(restartPolicy="Never"))
+    await shut_down(host)
+    if reboots:
+        host.machine.reboot()
+    await host.restart_agent()
+    host.want(wanted)
+    await asyncio.sleep(5)
+    assert (host.status().phase, host.count("start")) == ("Failed", 1)
 
 
 @pytest.mark.parametrize(("asked_s", "given_s"), [(20, 20), (3600, 60)])
@@ -101,7 +114,7 @@ async def test_work_that_ended_beside_a_stopped_node_is_not_done_again(host: Hos
 
 
 async def test_one_that_was_not_stopped_holds_up_no_other_and_ends_as_usual(host: Host) -> None:
-    await boot(host, *(wanted := [host.instance(number, restartPolicy="Never") for number in (1, 2)]))
+    await boot(host, *(wanted := [host.instance(number, restartPolicy="OnFailure") for number in (1, 2)]))
     host.machine.fail_next("stop", ContainerFailed("it hangs"))
     with pytest.raises(ContainerFailed):
         await shut_down(host)
