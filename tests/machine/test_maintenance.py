@@ -39,8 +39,9 @@ def test_systemd_restarts_a_killed_node(member: Member) -> None:
 
 
 def test_containers_resolve_outside_names_through_systemd_resolved(member: Member) -> None:
-    member.guest.run("echo 203.0.113.5 outside.example.org >> /etc/hosts")
-    soon(lambda: "203.0.113.5" in inside_the_diary(member, "nslookup outside.example.org."), "the name resolves")
+    """The address is a public one, because strangers are told no other."""
+    member.guest.run("echo 93.184.215.14 outside.example.org >> /etc/hosts")
+    soon(lambda: "93.184.215.14" in inside_the_diary(member, "nslookup outside.example.org."), "the name resolves")
 
 
 def test_the_firewall_is_back_after_its_rules_were_flushed(member: Member) -> None:
