@@ -11,8 +11,9 @@ import psutil
 
 from tests.e2e.cluster.dev_cluster import eventually
 from tests.machine.disk import DISK, GUEST, HOST, KEY, ROOT
+from tests.slowness import SLOWDOWN
 
-PATIENCE_S = 600
+PATIENCE_S = 200
 """How long the guest may take for one thing. Emulated, it is some ten times slower than its host."""
 
 KVM_PATIENCE_S = 15
@@ -119,7 +120,7 @@ class Guest:
         options = "User=root BatchMode=yes StrictHostKeyChecking=no UserKnownHostsFile=/dev/null LogLevel=error ConnectTimeout=20"
         options += f" ControlMaster=auto ControlPersist=60 ControlPath={self.directory}/ssh ServerAliveInterval=15"
         command = ["ssh", "-F", "none", "-i", str(KEY), *(f"-o{one}" for one in options.split()), *arguments]
-        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=PATIENCE_S * SLOWDOWN, check=False)
 
     def _qemu(self) -> psutil.Process | None:
         with suppress(FileNotFoundError, psutil.Error):

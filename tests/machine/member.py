@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 from tests.e2e.cluster.dev_cluster import eventually
 from tests.machine.disk import GUEST, HOST, typed
 from tests.machine.guest import PATIENCE_S, Guest, lend_port
+from tests.slowness import SLOWDOWN
 from veil.chain.devchain import DevChain
 from veil.dev.layout import Layout
 from veil.dev.steps import Steps
@@ -124,7 +125,9 @@ class Member:
 
 def _veil(*arguments: str, given: str = "", **more: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "veil", *arguments]
-    return subprocess.run(command, input=given, capture_output=True, text=True, timeout=PATIENCE_S, env=os.environ | more)
+    return subprocess.run(
+        command, input=given, capture_output=True, text=True, timeout=PATIENCE_S * SLOWDOWN, env=os.environ | more
+    )
 
 
 def _printed(done: subprocess.CompletedProcess[str]) -> str:
