@@ -5,6 +5,7 @@ CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-c
 CONDA_kustomize := kustomize=5.8.1
 CONDA_minio := minio-server=2025.01.20.14.49.07
 CONDA_restic := restic=0.18.1
+DEB_apparmor_parser := apparmor
 DEB_dockerd := docker.io
 DEB_runsc := runsc
 DEB_wireguard-go := wireguard-go
@@ -45,7 +46,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from Debian
 # These are taken out of their packages and run by the tests alone: nothing is installed, no service of the machine is touched.
-.setup/dockerd .setup/runsc .setup/wireguard-go: .setup/%: | .setup
+.setup/apparmor_parser .setup/dockerd .setup/runsc .setup/wireguard-go: .setup/%: | .setup
 	@echo "==> $* in $@"
 	@if command -v $* >/dev/null; then mkdir -p $@; else cd .setup && rm -f $(DEB_$*)_*.deb && apt-get download -qq $(DEB_$*) && \
 		dpkg -x $(DEB_$*)_*.deb $*.new && rm $(DEB_$*)_*.deb && mv $*.new $*; fi

@@ -55,6 +55,7 @@ def _built(name: str, *programs: str) -> Part:
     return Part(name=f"build-{name}", program=("sh", "-c", _DOWNLOAD_THEN_COMPILE, *targets))
 
 
+_APPARMOR = _fetched("apparmor", "apparmor_parser")
 _BROWSER = _fetched("browser", "browser")
 _CLIENTS = _fetched("clients", "clients")
 _COSIGN = _fetched("cosign", "cosign/bin/cosign")
@@ -96,7 +97,7 @@ INTEGRATION = (
     _integration("fhe", workers=_several(2, "loadfile")),
     _integration("chain", workers=_several(3)),
     _integration("cli", workers=_several(3)),
-    _integration("runtime", _RUNSC),
+    _integration("runtime", _RUNSC, _APPARMOR),
     _integration("agent", workers=_several(3)),
     _integration("mesh", workers=_several(2)),
     _integration("services", workers=_several(3)),
