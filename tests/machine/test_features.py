@@ -38,8 +38,9 @@ def test_a_claim_is_backed_up_and_restored(member: Member) -> None:
         operator.veil("backup", "now", "pvc/kept")
         operator.shell("kept", "echo wrong > /data/row")
         operator.veil("restore", "pvc/kept", "--yes")
-        data = f"/proc/{soon(lambda: pid_of(member.guest, 'kept'), 'it runs again')}/root/data"
-        assert member.guest.run(f"cat {data}/row; stat -c %u:%a {data}/row").split() == ["right", "33:640"]
+        pid = soon(lambda: pid_of(member.guest, "kept"), "it runs again")
+        seen = member.guest.run(f"nsenter --all --target {pid} /bin/sh -c 'cat /data/row; stat -c %u:%a /data/row'")
+        assert seen.split() == ["right", "33:640"]
 
 
 def test_a_site_from_a_followed_repository_answers_at_port_80(member: Member) -> None:
