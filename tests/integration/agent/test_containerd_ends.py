@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from tests.unit.node.instances.test_shutdown import binding_of
+from tests.unit.node.instances.journaled import binding_of
 from veil.agent.plan.keys import DesiredInstance
 from veil.child import environment
 from veil.node.lock import only_node

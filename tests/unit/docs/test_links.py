@@ -6,9 +6,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[3]
-DOCS = ROOT / "docs"
-PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md"), ROOT / "controllers" / "README.md", ROOT / "tests" / "README.md"])
+from tests.unit.docs.pages import DOCS, PAGES, ROOT
 
 POINTERS = {
     "how-to/back-up-a-node.md",

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from tests.unit.docs.test_links import DOCS, PAGES, ROOT
+from tests.unit.docs.pages import DOCS, PAGES, ROOT
 from veil import __version__
 
 COMPATIBILITY = DOCS / "reference" / "compatibility.md"

@@ -9,20 +9,12 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour
+from tests.unit.agent.volumes.database import db
 from veil.agent.plan.references import in_place
 from veil.agent.volumes.data_directories import KEPT_S, MARK, DataDirectories, KeptData
 from veil.agent.volumes.directories import ClaimDirectory
 from veil.wire.claims import home_name
 from veil.wire.objects import object_id
-
-DATA = {"name": "data", "claim": {"size": "1Mi"}}
-
-
-def db(host: Any, generation: int = 1, **template: Any) -> Any:
-    mounts = [{"name": "data", "mountPath": "/data"}]
-    env = [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
-    container = {"name": "main", "image": "app:1", "command": ["serve"], "volumeMounts": mounts, "env": env}
-    return host.instance(1, generation=generation, containers=[container], volumes=[DATA], **template)
 
 
 @pytest.mark.looptime

@@ -8,7 +8,7 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.unit.agent.host import Host
-from tests.unit.agent.volumes.test_data_directories import db
+from tests.unit.agent.volumes.database import db
 from veil.agent.backoff import REFUSED_MAX_S
 from veil.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
 from veil.agent.volumes.made_claims import DISK_MARK, NO_DIRECTORY, NO_DISK, MadeClaims

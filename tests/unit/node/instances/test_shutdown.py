@@ -9,13 +9,11 @@ import pytest
 
 from tests.doubles.runtime import Behaviour
 from tests.unit.agent.host import Host
+from tests.unit.node.instances.journaled import binding_of
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.lifecycle import SleepAction
 from veil.errors import ContainerFailed, StorageUnavailable
 from veil.node.instances.shutdown import Hooks, Shutdown, hooks_in
-from veil.store.journal import Binding
-from veil.wire.codec import encode
-from veil.wire.objects import Body
 
 pytestmark = pytest.mark.looptime
 
@@ -25,11 +23,6 @@ async def host(tmp_path: Path) -> AsyncIterator[Host]:
     made = Host(tmp_path / "logs")
     yield made
     await made.agent.close()
-
-
-def binding_of(one: DesiredInstance) -> Binding:
-    sealed: dict[str, Any] = {"template": encode(Body(spec={"template": dict(one.spec)})), "resources": encode(one.resources)}
-    return Binding(**one.key._asdict(), **sealed, state="bound", expires_s=0, workload=one.workload, namespace=one.namespace)
 
 
 async def boot(host: Host, *wanted: DesiredInstance) -> None:

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.peers.test_words import KEY, Scene, scene
+from tests.unit.node.peers.words_scene import KEY, Scene, troubled
 from veil.api.kubernetes.pods import pod
 from veil.manifest.validation import rules
 from veil.node.peers.containers import CONTAINERS, MeshContainers
@@ -16,7 +16,12 @@ from veil.wire.codec import decode, encode
 from veil.wire.peers.containers import REPLICAS_MAX, ContainerEnd, ContainerReport, ContainersAnswer, ContainersQuestion
 from veil.wire.placement.rounds import InstanceStatus
 
-__all__ = ["scene"]
+
+@pytest.fixture
+async def scene() -> Scene:
+    return await troubled()
+
+
 pytestmark = pytest.mark.looptime
 
 END = ContainerEnd(reason="OOMKilled", exit_code=137, started_s=1, finished_s=2)
