@@ -17,10 +17,11 @@ def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
     rest, paths = without_wishes(obj)
     if not paths:
         return obj
-    from veil.wire.policy import GROUPS_SINCE, release_of, version_text
+    from veil.wire import features
+    from veil.wire.features import release_of
 
-    version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], version_text(GROUPS_SINCE)
-    if release_of(version) >= GROUPS_SINCE:
+    version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], features.PLACEMENT_RULES.version
+    if features.PLACEMENT_RULES.is_in(release_of(version)):
         return obj
     remedy = f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated"
     for path in paths:

@@ -17,18 +17,12 @@ from veil.mesh.ports import Member, Mesh, PeerState
 from veil.mesh.swim.roster import accusers_for_death
 from veil.store.projection import Projection
 from veil.types import Clock, Obj, PeerId
+from veil.wire.features import Feature
 from veil.wire.objects import KINDS, object_id
+from veil.wire.presence import knows
 
 UNHEARD_MAX_S = 60.0
 """How long a node waits for a home node of which no member has heard: twice the time that SWIM gives a member to start."""
-
-Able = Callable[[bytes], bool]
-"""True if a member can do a kind of work, judged by what it says of itself (:attr:`veil.mesh.ports.Member.metadata`)."""
-
-
-def any_release(metadata: bytes) -> bool:
-    """True for every member: all releases can do the work."""
-    return True
 
 
 class _Acting(NamedTuple):
@@ -54,11 +48,11 @@ class ActingHome:
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
         """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
 
-    def of(self, namespace: bytes, able: Able = any_release) -> PeerId | None:
-        """Returns the home node that acts now; None while none is alive and ``able``."""
-        return self.among(self._projection.namespace(namespace).homes, able)
+    def of(self, namespace: bytes, needs: Feature | None = None) -> PeerId | None:
+        """Returns the home node that acts now; None while none is alive that has the feature ``needs``."""
+        return self.among(self._projection.namespace(namespace).homes, needs)
 
-    def among(self, homes: Iterable[PeerId], able: Able = any_release) -> PeerId | None:
+    def among(self, homes: Iterable[PeerId], needs: Feature | None = None) -> PeerId | None:
         """Returns the node that acts where only ``homes`` can, such as those that hold a key.
 
         This node is able to do what it asks about, and so is a member that has said nothing yet.
@@ -68,7 +62,9 @@ class ActingHome:
         for peer in homes:
             member = self._members[1].get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
             is_silent = _is_unheard(member) and not member.metadata
-            if self._is_alive(member) and (peer == self._mesh.peer_id or is_silent or able(member.metadata)):
+            if self._is_alive(member) and (
+                peer == self._mesh.peer_id or is_silent or needs is None or knows(needs, member.metadata)
+            ):
                 return peer
         return None
 
@@ -77,9 +73,9 @@ class ActingHome:
         seen, peer = self._seen.get(namespace), self.of(namespace)
         return seen.since_s if seen is not None and peer is not None and seen.peer == peer else None
 
-    def acts(self, name: str, able: Able = any_release) -> bool:
+    def acts(self, name: str, needs: Feature | None = None) -> bool:
         """True if this node acts now for the namespace that is called ``name``."""
-        return self.of(object_id(name, "")[:16], able) == self._mesh.peer_id
+        return self.of(object_id(name, "")[:16], needs) == self._mesh.peer_id
 
     def acts_on(self, obj: Obj) -> bool:
         """True if this node can read ``obj``, acts for its namespace, and has called ``on_change`` since it began to.

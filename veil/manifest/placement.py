@@ -16,7 +16,7 @@ _WITH_VALUES = ("In", "NotIn")
 
 
 class PlacementRules(TypedDict, total=False):
-    """Holds the fields of an envelope that nodes know from GROUPS_SINCE on; ``organisations`` from FIRST_HAND_SINCE on."""
+    """Holds the fields of an envelope that need the feature PLACEMENT_RULES; ``organisations`` needs NAMED_ORGANISATIONS."""
 
     together: bool
     trial: bool
@@ -75,7 +75,7 @@ def selects_node(placement: Obj, labels: Mapping[str, str]) -> bool:
 
 
 def rules_in(spec: Obj) -> list[str]:
-    """Returns the names of the fields of ``spec`` that nodes before GROUPS_SINCE do not know."""
+    """Returns the names of the fields of ``spec`` that need :data:`veil.wire.features.PLACEMENT_RULES`."""
     placement = spec.get("placement", {})
     return [
         *(name for name in ("together", "trial") if spec.get(name)),

@@ -21,12 +21,13 @@ from veil.store.journal import Journal
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import Address, ClusterId, PeerId
+from veil.wire import features
 from veil.wire.codec import Message, decode, encode
 from veil.wire.datasets import DatasetOffer
 from veil.wire.forms import RAISE_LEAST_VERSION
 from veil.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
 from veil.wire.offers import NodeOffers
-from veil.wire.policy import GROUPS_SINCE, least_version_in, reads_extensible
+from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees
 from veil.wire.scalars import LABELS_MAX
 from veil.wire.signed import sign
@@ -165,7 +166,7 @@ class Membership:
         """Returns ``info`` in the form that the cluster reads. Raises ConfigInvalid, with the remedy in its message."""
         policy = self._projection.policy()
         extensible = reads_extensible(policy)
-        if least_version_in(policy) < GROUPS_SINCE:
+        if not features.PLACEMENT_RULES.is_in(least_version_in(policy)):
             info = without_datasets(without_architecture(info))
         try:
             return node_info_form(info, extensible=extensible)

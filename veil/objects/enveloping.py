@@ -13,11 +13,12 @@ from veil.objects.canonical import Admitted
 from veil.objects.contents import fetch_annex
 from veil.store.projection import Projection
 from veil.types import Obj, PeerId, Random
+from veil.wire import features
 from veil.wire.claims import sealed_size
 from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope
-from veil.wire.policy import FIRST_HAND_SINCE, GROUPS_SINCE, Release, least_version_in, reads_extensible, version_text
+from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
 
 SALT_BYTES = 16
@@ -50,16 +51,16 @@ class Enveloping:
         metadata = {"name": parts.name, "namespace": parts.namespace, "labels": parts.labels}
         obj = {"kind": parts.kind, "metadata": metadata, "spec": wanted.spec}
         if organisations.named_in(obj) and not organisations.named_in(live):
-            self._require_version(FIRST_HAND_SINCE, organisations.FIELD)
+            self._require(features.NAMED_ORGANISATIONS, organisations.FIELD)
         if gained := rules_gained(obj, live):
-            self._require_version(GROUPS_SINCE, " and ".join(gained))
+            self._require(features.PLACEMENT_RULES, " and ".join(gained))
         require_room_for_rules(obj)
         if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)
 
-    def _require_version(self, least: Release, fields: str) -> None:
-        if least_version_in(self._projection.policy()) < least:
-            since = version_text(least)
+    def _require(self, feature: features.Feature, fields: str) -> None:
+        if not feature.is_in(least_version_in(self._projection.policy())):
+            since = feature.version
             raise ManifestInvalid(
                 [FieldError("", f"the cluster allows nodes before {since}, which do not know {fields}")],
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",

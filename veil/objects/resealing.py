@@ -4,7 +4,7 @@ import logging
 from collections.abc import Awaitable, Callable
 
 from veil.errors import VeilError
-from veil.homes.acting import ActingHome, any_release
+from veil.homes.acting import ActingHome
 from veil.manifest import autoscalers
 from veil.manifest.references import missing, references, replaced
 from veil.manifest.schemas import HOMES_KINDS
@@ -19,8 +19,8 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Obj, ObjectId, PeerId
+from veil.wire import features
 from veil.wire.objects import KINDS
-from veil.wire.presence import knows_autoscalers
 
 log = logging.getLogger(__name__)
 
@@ -100,7 +100,7 @@ class Resealing:
             self._readable[row.object_id] = (sealed, homes)
             return
         live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
-        able = knows_autoscalers if envelope.kind == autoscalers.KIND else any_release
-        acting = self._acting.among((home for home in homes if home in readers), able)
+        needs = features.AUTOSCALERS if envelope.kind == autoscalers.KIND else None
+        acting = self._acting.among((home for home in homes if home in readers), needs)
         if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

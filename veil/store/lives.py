@@ -9,8 +9,9 @@ from dataclasses import astuple, dataclass
 
 from veil.store.rows import ObjectRow
 from veil.store.tables import DELETED, LIVES, Row, Tables
+from veil.wire import features
 from veil.wire.codec import sha256
-from veil.wire.policy import FIRST_HAND_SINCE, least_version_in
+from veil.wire.policy import least_version_in
 
 _MARKS_BEGUN = b""
 """The key of the row that is there once a policy has allowed only nodes that know lives."""
@@ -45,7 +46,7 @@ def _marks_lives(tables: Tables) -> bool:
 
 def note_policy(tables: Tables, policy: bytes, block: int) -> None:
     """Has lives marked from ``block`` on, if ``policy`` allows only nodes that know them."""
-    if least_version_in(policy) >= FIRST_HAND_SINCE:
+    if features.NAMESPACE_LIVES.is_in(least_version_in(policy)):
         tables.write(LIVES, (_MARKS_BEGUN, *astuple(NamespaceLife())), block=block)
 
 

@@ -17,9 +17,6 @@ from veil.wire.nodes import KeyEpoch
 from veil.wire.scalars import Bytes32, UInt
 from veil.wire.signed import verify_signature
 
-JOINT_SINCE = (0, 7, 0)
-"""The first version that reads a joint epoch."""
-
 DEALERS_MIN = 2
 DEALERS_MAX = 5
 """Each dealer adds its noise to the bootstrapping keys, and the parameter sets have room for this many."""

@@ -11,14 +11,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded, WireInvalid
+from veil.wire import features
 from veil.wire.codec import ExtensibleMessage, M, decode, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
 from veil.wire.released.envelope import STEERING_LABELS, EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
-
-EXTENSIBLE_SINCE = (0, 4, 0)
-"""The first version that reads the extensible forms of envelopes, resources, node infos and the policy."""
 
 FIGURES_MAX_BYTES = 420
 """What one container's figures take at most: four reserved ones, and eight quantities of 32 characters with their names."""
@@ -26,7 +24,7 @@ FIGURES_MAX_BYTES = 420
 _SPARE_BYTES = 320
 """Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
 
-_SINCE = ".".join(map(str, EXTENSIBLE_SINCE))
+_SINCE = features.EXTENSIBLE_FORMS.version
 
 RAISE_LEAST_VERSION = f"ask an administrator to run `veil policy set --least-version {_SINCE}` once all nodes are updated"
 """The next step for a user whose cluster still writes the released forms."""

@@ -1,6 +1,5 @@
 """Describes what the cluster has agreed on, as the registry's policy bytes hold it."""
 
-import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Annotated, Any, Literal
@@ -10,8 +9,9 @@ from msgspec import Meta, ValidationError, convert, field
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, WireInvalid
+from veil.wire import features
 from veil.wire.codec import ExtensibleMessage, Fields, decode, encode, fields_of
-from veil.wire.forms import EXTENSIBLE_SINCE
+from veil.wire.features import ANY_VERSION, Release, version_text
 from veil.wire.nodes import Profile
 from veil.wire.placement.rounds import CANDIDATES_MAX
 from veil.wire.released.policy import POLICY_FORMS
@@ -42,20 +42,6 @@ REPLICAS_PER_HOUR = 8
 A rollout needs more at once: what is not used adds up.
 """
 
-
-Release = tuple[int, int, int]
-"""A version of Veil that can be compared."""
-
-ANY_VERSION: Release = (0, 0, 0)
-
-STRICT_SINCE: Release = (0, 3, 0)
-"""The first version with rules that bind only once a cluster's policy names it, or a later one, as its least version."""
-
-GROUPS_SINCE: Release = (0, 6, 0)
-"""The first version that knows groups, trials, rules that keep replicas apart, and node affinities."""
-
-FIRST_HAND_SINCE: Release = (0, 8, 0)
-"""The first version whose nodes give a secret only on facts that they have seen themselves, and that knows organisations."""
 
 NOTICE_S = 3 * DAY_S
 NOTICE_MAX_S = 30 * DAY_S
@@ -90,7 +76,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     signers: Annotated[tuple[TrustedSigner, ...], Meta(max_length=SIGNERS_MAX)] = field(default=(), name=SIGNERS_FIELD)
     """One of them must have signed each image that starts; empty for no such rule."""
     notice_s: Annotated[int, Meta(ge=0, le=NOTICE_MAX_S)] = NOTICE_S
-    """How long a weaker limit waits, from the least version FIRST_HAND_SINCE on (:mod:`veil.chain.events.notices`)."""
+    """How long a weaker limit waits, once the least version has notices (:mod:`veil.chain.events.notices`)."""
 
     @property
     def has_channel(self) -> bool:
@@ -103,7 +89,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=FIRST_HAND_SINCE)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=features.FIRST_HAND.since)
 """The policy with which a registry begins."""
 
 
@@ -121,20 +107,20 @@ def write_policy(policy: ClusterPolicy) -> bytes:
         policy = decode(data := encode(policy), ClusterPolicy)
     except WireInvalid as error:
         raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` shows the bounds") from error
-    if policy.signers and policy.least_version < GROUPS_SINCE:
-        least = version_text(GROUPS_SINCE)
+    if policy.signers and not features.SIGNED_IMAGES.is_in(policy.least_version):
+        least = features.SIGNED_IMAGES.version
         raise InvalidInput(
             f"nodes before {least} do not verify signatures, and the policy would let them take part",
             hint=f"signers need `veil policy set --least-version {least}` or later: update all nodes first",
         )
-    if policy.least_version >= EXTENSIBLE_SINCE:
+    if features.EXTENSIBLE_FORMS.is_in(policy.least_version):
         return data
     for form in POLICY_FORMS:
         data = encode(form(**{name: getattr(policy, name) for name in form.__struct_fields__}))
         with suppress(WireInvalid):
             if decode(data, ClusterPolicy) == policy:
                 return data
-    least = version_text(EXTENSIBLE_SINCE)
+    least = features.EXTENSIBLE_FORMS.version
     raise InvalidInput(
         f"the policy has a setting that nodes before {least} cannot read", hint=f"keep --least-version at {least} or later"
     )
@@ -160,7 +146,7 @@ def least_version_in(content: bytes) -> Release:
 
 def reads_extensible(content: bytes) -> bool:
     """True if the registry's policy bytes allow no node that cannot read the extensible forms."""
-    return least_version_in(content) >= EXTENSIBLE_SINCE
+    return features.EXTENSIBLE_FORMS.is_in(least_version_in(content))
 
 
 def signers_in(content: bytes) -> tuple[TrustedSigner, ...]:
@@ -186,17 +172,6 @@ def names_channel(content: bytes) -> bool:
         return read_policy(content).has_channel
     except WireInvalid:
         return False
-
-
-def release_of(version: str) -> Release:
-    """Returns ``version`` without what follows its three numbers; zeros for one that has none."""
-    found = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
-    return (int(found[1]), int(found[2]), int(found[3])) if found else ANY_VERSION
-
-
-def version_text(release: Release) -> str:
-    """Returns the version as users write it."""
-    return ".".join(map(str, release))
 
 
 def shown(policy: ClusterPolicy) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
-from veil.wire.policy import GROUPS_SINCE, Release, release_of
+from veil.wire.features import Feature, release_of
 from veil.wire.scalars import UInt
 
 VERSION_MAX = 64
@@ -64,32 +64,10 @@ def read_presence(metadata: bytes) -> Presence | None:
     return None
 
 
-AUTOSCALERS_SINCE: Release = (0, 6, 0)
-"""The first release that knows HorizontalPodAutoscalers."""
-
-
-def knows_autoscalers(metadata: bytes) -> bool:
-    """True if a member says of itself that it runs such a release."""
-    return _runs_at_least(AUTOSCALERS_SINCE, metadata)
-
-
-def knows_backups(metadata: bytes) -> bool:
-    """True if a member says of itself that it runs a release that copies and restores claims."""
-    return _runs_at_least(GROUPS_SINCE, metadata)
-
-
-CLAIMS_SINCE: Release = (0, 8, 0)
-"""The first release in which the claims of a StatefulSet are objects of their own."""
-
-
-def knows_claims(metadata: bytes) -> bool:
-    """True if a member says of itself that it runs such a release."""
-    return _runs_at_least(CLAIMS_SINCE, metadata)
-
-
-def _runs_at_least(release: Release, metadata: bytes) -> bool:
+def knows(feature: Feature, metadata: bytes) -> bool:
+    """True if a member says of itself that it runs a release with ``feature``."""
     presence = read_presence(metadata)
-    return presence is not None and release_of(presence.release) >= release
+    return presence is not None and feature.is_in(release_of(presence.release))
 
 
 def agreed_digest(policy: bytes, image_root: bytes) -> bytes:

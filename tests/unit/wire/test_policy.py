@@ -5,6 +5,7 @@ import pytest
 
 from veil.errors import InvalidInput, WireInvalid
 from veil.wire.codec import canonical, encode
+from veil.wire.features import release_of
 from veil.wire.nodes import NodeInfo
 from veil.wire.policy import (
     NEW_CLUSTER,
@@ -15,7 +16,6 @@ from veil.wire.policy import (
     names_channel,
     read_policy,
     reads_extensible,
-    release_of,
     shown,
     write_policy,
 )

@@ -10,21 +10,18 @@ from typing import TYPE_CHECKING
 
 from veil.cli.registry.least_version import nodes_known_to, older_members
 from veil.types import Obj, PeerId
+from veil.wire import features
 
 if TYPE_CHECKING:
     from veil.store.rows import NodeRow
-
-SEALED_SINCE = (0, 5, 0)
-"""Nodes open their own marks from this release on."""
-
-OWN_CIRCUITS_SINCE = (0, 8, 0)
-"""Evaluators run their own release's circuits from this one on. Older ones need compiled code, which no new epoch brings."""
 
 OR_OTHER_COMMITTEE = "or hold a ceremony for a committee of updated nodes. The active epoch keeps working meanwhile"
 OR_FORCE = "or give --force: older nodes then take no part in placement"
 
 
-def too_old(members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: tuple[int, int, int] = SEALED_SINCE) -> list[str]:
+def too_old(
+    members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: features.Release = features.SEALED_MARKS.since
+) -> list[str]:
     """Names the registry's ``members`` that run a release before ``since``, or may.
 
     ``nodes`` are a node's Node objects, which can lag behind the registry: only their versions are believed.
@@ -45,7 +42,7 @@ def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
     """
-    check_all_run(SEALED_SINCE, "an epoch that seals its marks", directory, members, otherwise=otherwise)
+    check_all_run(features.SEALED_MARKS, "an epoch that seals its marks", directory, members, otherwise=otherwise)
 
 
 def check_committee_has_circuits(
@@ -54,11 +51,11 @@ def check_committee_has_circuits(
     """Raises as :func:`check_all_open_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
     if seated := {peer: row for peer, row in members.items() if peer in committee}:
         what, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
-        check_all_run(OWN_CIRCUITS_SINCE, what, directory, seated, otherwise=otherwise, where="every member of its committee")
+        check_all_run(features.OWN_CIRCUITS, what, directory, seated, otherwise=otherwise, where="every member of its committee")
 
 
 def check_all_run(
-    since: tuple[int, int, int],
+    feature: features.Feature,
     what: str,
     directory: Path,
     members: Mapping[PeerId, "NodeRow"],
@@ -66,13 +63,12 @@ def check_all_run(
     otherwise: str,
     where: str = "every node",
 ) -> None:
-    """Raises as :func:`check_all_open_marks` does, for ``what``, which needs the release ``since``."""
+    """Raises as :func:`check_all_open_marks` does, for ``what``, which needs ``feature``."""
     from veil.errors import Conflict
-    from veil.wire.policy import version_text
 
-    if older := too_old(members, nodes_known_to(directory), since):
+    if older := too_old(members, nodes_known_to(directory), feature.since):
         raise Conflict(
-            f"{what} needs Veil {version_text(since)} or later on {where}, and these run "
+            f"{what} needs Veil {feature.version} or later on {where}, and these run "
             f"an older or unknown version: {', '.join(older)}",
             hint="update and start them (`veil get nodes` shows versions) or remove them (`veil node remove`)"
             + (f", {otherwise}" if otherwise else ""),

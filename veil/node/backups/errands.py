@@ -18,10 +18,11 @@ from veil.mesh.ports import Mesh
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random
+from veil.wire import features
 from veil.wire.codec import decode, encode
+from veil.wire.features import release_of
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
-from veil.wire.policy import GROUPS_SINCE, release_of, version_text
-from veil.wire.presence import knows_claims, read_presence
+from veil.wire.presence import knows, read_presence
 
 POLL_S = 0.5
 ASK_DEADLINE_S = 10.0
@@ -121,15 +122,19 @@ class Errands:
     def can_stop(self, place: str) -> bool:
         """True if the node at ``place`` is known to serve the protocol in which a restore can be stopped."""
         member = member_at(self._mesh, place)
-        return member is not None and (member.peer == self._mesh.peer_id or knows_claims(member.metadata))
+        return member is not None and (member.peer == self._mesh.peer_id or knows(features.CLAIM_OBJECTS, member.metadata))
 
     def _able(self, place: str) -> PeerId:
         member = member_at(self._mesh, place)
         if member is None or self.node_at(place) is None:
             raise MeshUnavailable("it is down")
         presence = read_presence(member.metadata)
-        if member.peer != self._mesh.peer_id and presence is not None and release_of(presence.release) < GROUPS_SINCE:
-            since = version_text(GROUPS_SINCE)
+        if (
+            member.peer != self._mesh.peer_id
+            and presence is not None
+            and not features.BACKUPS.is_in(release_of(presence.release))
+        ):
+            since = features.BACKUPS.version
             raise Conflict(f"{self._name_of(member.peer)} runs a release before {since}", hint="ask its operator to update it")
         return member.peer
 

@@ -20,8 +20,9 @@ from veil.objects.claims.views import held_condition
 from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
+from veil.wire import features
+from veil.wire.features import Release
 from veil.wire.peers.backups import BackupAnswer
-from veil.wire.policy import GROUPS_SINCE, Release, version_text
 
 log = logging.getLogger(__name__)
 
@@ -181,8 +182,8 @@ class BackupSupervision:
         return self.report(namespace, name)
 
     async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
-        if self._standing.least_version() < GROUPS_SINCE:
-            since = version_text(GROUPS_SINCE)
+        if not features.BACKUPS.is_in(self._standing.least_version()):
+            since = features.BACKUPS.version
             raise Conflict(
                 f"the cluster allows nodes before {since}, which would start programs during a restore",
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",

@@ -19,9 +19,9 @@ from veil.placement.rules.company import relatives_of, strangers_of
 from veil.placement.rules.eligibility import Anchored
 from veil.store.terms import TERM_S
 from veil.types import Digest, PeerId, Term
+from veil.wire import features
 from veil.wire.nodes import KeyEpoch, Profile
 from veil.wire.placement.rounds import DrawnOpen, Open
-from veil.wire.policy import FIRST_HAND_SINCE, STRICT_SINCE
 from veil.wire.steering import is_at
 
 DRAWS_AHEAD_MAX = 3
@@ -35,7 +35,7 @@ LOT_BYTES = 32
 
 def are_due(view: ClusterView) -> bool:
     """True if rounds have to be opened with a :class:`veil.wire.placement.rounds.DrawnOpen`, by the cluster's policy."""
-    return view.policy().least_version >= STRICT_SINCE
+    return features.DRAWS.is_in(view.policy().least_version)
 
 
 def has_due_form(view: ClusterView, opened: Open) -> bool:
@@ -53,7 +53,7 @@ def places_max(epoch: KeyEpoch, profile: Profile) -> int:
 
 def are_sliced(view: ClusterView) -> bool:
     """True if successive draws ask every node, by the cluster's policy."""
-    return view.policy().least_version >= FIRST_HAND_SINCE
+    return features.SLICED_DRAWS.is_in(view.policy().least_version)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

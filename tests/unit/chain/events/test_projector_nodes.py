@@ -35,10 +35,11 @@ from veil.store.rows import ImagesRow, NamespaceRow
 from veil.store.terms import TERM_BLOCKS
 from veil.types import Address, Digest, Generation, Shard
 from veil.wire.codec import encode
+from veil.wire.features import Release
 from veil.wire.nodes import NodeInfo, labels_digest, prove_possession
 from veil.wire.objects import object_id
 from veil.wire.offers import HOSTNAME_LABEL
-from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, Release, write_policy
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, write_policy
 from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 

@@ -28,11 +28,11 @@ from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
+from veil.wire import features
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import encode
 from veil.wire.peers.backups import BACKUP, BackupAnswer, BackupOrder, ListedCopy
-from veil.wire.policy import GROUPS_SINCE
-from veil.wire.presence import Presence, knows_claims
+from veil.wire.presence import Presence, knows
 from veil.wire.steering import place_of
 
 OLD_IDENTITY = Identity.generate()
@@ -58,7 +58,7 @@ class BackupHome:
         self.replaced: set[bytes] = set()
         """The restores that have replaced the data, which they do in the last half of their time."""
         self.replaces_when_stopped = False
-        self.least_version = GROUPS_SINCE
+        self.least_version = features.BACKUPS.since
         self.faults: dict[str, VeilError] = {}
         """What jobs raise, by their action."""
         self.notes: tuple[str, ...] = ()
@@ -138,7 +138,7 @@ class BackupHome:
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float) -> bytes:
         if peer in self.dead:
             raise MeshUnavailable("no route")
-        assert (protocol == BACKUP) is knows_claims(self.presence)
+        assert (protocol == BACKUP) is knows(features.CLAIM_OBJECTS, self.presence)
         return await (self._jobs[peer].serve if protocol == BACKUP else self._jobs[peer].serve_old)(HOME, payload)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:

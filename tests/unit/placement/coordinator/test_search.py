@@ -17,9 +17,9 @@ from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored
+from veil.wire import features
 from veil.wire.codec import sha256
 from veil.wire.objects import encode_envelope, read_envelope
-from veil.wire.policy import FIRST_HAND_SINCE, STRICT_SINCE
 from veil.wire.steering import place_of
 
 NODES, PLACES = 40, 8
@@ -32,7 +32,7 @@ def world_of(monkeypatch):
     worlds = []
 
     def make(rooms, replicas, **more):
-        worlds.append(PlacingWorld(rooms, replicas, **({"least": FIRST_HAND_SINCE, "hourly": True} | more)))
+        worlds.append(PlacingWorld(rooms, replicas, **({"least": features.SLICED_DRAWS.since, "hourly": True} | more)))
         return worlds[-1]
 
     yield make
@@ -47,7 +47,7 @@ def draws_among(nodes, own, *, fewest=8, data=()):
     view.node_rows = [
         node_row(number, peer, **({"operator": "0xowner"} if number < own else {})) for number, peer in enumerate(peers)
     ]
-    view.least, view.fewest, view.of = FIRST_HAND_SINCE, fewest, Asker(frozenset({"0xowner"}))
+    view.least, view.fewest, view.of = features.SLICED_DRAWS.since, fewest, Asker(frozenset({"0xowner"}))
     workload = Workload("web", 3, SMALL, [identity_of(0).peer_id], 1, places=tuple(place_of(peers[number]) for number in data))
     view.add(*workload.rows())
     return peers, CandidateDraws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
@@ -97,7 +97,7 @@ def test_the_one_node_that_fits_is_found_before_anybody_is_told_otherwise(world_
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("least", "asked_all"), [(FIRST_HAND_SINCE, True), (STRICT_SINCE, False)])
+@pytest.mark.parametrize(("least", "asked_all"), [(features.SLICED_DRAWS.since, True), (features.DRAWS.since, False)])
 def test_nothing_fits_only_once_every_node_was_asked(world_of, least, asked_all):
     world = world_of([0] * NODES, 1, least=least)
     world.placed(8)

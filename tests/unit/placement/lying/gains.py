@@ -17,10 +17,10 @@ from veil.errors import Untrusted
 from veil.placement.messages import open_any
 from veil.placement.rules.ranking import shard_of
 from veil.types import ReplicaKey
+from veil.wire import features
 from veil.wire.objects import object_id
 from veil.wire.placement.marks import MarkAnswer
 from veil.wire.placement.rounds import Accept, ContentKeyShare
-from veil.wire.policy import FIRST_HAND_SINCE
 
 ROOMY = replace(NODE, cpu_milli=20 * SMALL.cpu_milli, memory_bytes=20 * SMALL.memory_bytes)
 
@@ -37,7 +37,7 @@ class LyingWorld(FencedWorld):
     def __init__(self, seed, liar):
         self.accused, self.shares, self.accepted, self.marks = set(), defaultdict(set), defaultdict(set), set()
         self.ran_before, self.stopped, self.taken_over = {}, set(), {}
-        some = {"least": FIRST_HAND_SINCE, "sealed": True, "hourly": True, "capacity": ROOMY}
+        some = {"least": features.FIRST_HAND.since, "sealed": True, "hourly": True, "capacity": ROOMY}
         super().__init__(seed, nodes=6, replicas=(), evil=liar, **some)
         self.liar = self.nodes[liar]
         self.pass_s(2)

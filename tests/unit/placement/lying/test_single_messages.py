@@ -21,16 +21,16 @@ from veil.placement.messages import open_any
 from veil.placement.ports import Asker
 from veil.placement.winner.opening import open_with
 from veil.types import SHARDS
+from veil.wire import features
 from veil.wire.codec import decode, encode
 from veil.wire.objects import KINDS, SealedPart, encode_envelope, object_id, read_envelope
 from veil.wire.placement.rounds import Accept, Release, RenewReply
-from veil.wire.policy import FIRST_HAND_SINCE
 
 
 @pytest.fixture
 def table():
     table = DrawnTable()
-    table.view.least = FIRST_HAND_SINCE
+    table.view.least = features.FIRST_HAND.since
     return table
 
 

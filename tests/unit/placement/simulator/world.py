@@ -34,8 +34,8 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.pads import maker
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
+from veil.wire import features
 from veil.wire.codec import encode, sha256
-from veil.wire.policy import FIRST_HAND_SINCE, STRICT_SINCE
 
 
 class World:
@@ -77,7 +77,9 @@ class World:
         sealed=None,
     ):
         self.encoding = encoding
-        self.least = least if least is not None else [(0, 0, 0), STRICT_SINCE, (0, 0, 0), FIRST_HAND_SINCE][seed % 4]
+        self.least = (
+            least if least is not None else [(0, 0, 0), features.DRAWS.since, (0, 0, 0), features.FIRST_HAND.since][seed % 4]
+        )
         """What the cluster's policy names: in every other history coordinators choose nothing."""
         self.sealed = sealed if sealed is not None else seed % 3 != 2
         """Whether the key epoch seals its marks: it does in two histories of three."""

@@ -10,12 +10,12 @@ from veil.placement.log.takeovers import POOL_MAX_S
 from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules import ranking
 from veil.rollout.strategy import Strategy, StrategyType
+from veil.wire import features
 from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import ContentKeyShare, Decline
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
 from veil.wire.placement.waiting import TryAgain
-from veil.wire.policy import STRICT_SINCE
 
 QUARTERS = Strategy(max_surge=8, max_unavailable=7)
 IN_PLACE = Strategy(max_surge=0, max_unavailable=1)
@@ -42,7 +42,12 @@ def test_a_rollout_of_the_same_size_takes_a_decision_only_for_its_surge(replicas
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("world", "change"),
-    [({"least": STRICT_SINCE}, {}), ({}, {"policy": "Spread"}), ({}, {"figures": LARGER}), ({}, {"tolerations": {"a": "b"}})],
+    [
+        ({"least": features.DRAWS.since}, {}),
+        ({}, {"policy": "Spread"}),
+        ({}, {"figures": LARGER}),
+        ({}, {"tolerations": {"a": "b"}}),
+    ],
     ids=["an older cluster", "another policy", "a larger size", "other nodes"],
 )
 def test_each_replica_gets_a_decision_where_its_place_would_be_wrong(world, change):
