@@ -1,21 +1,36 @@
-"""Writes files so that they outlive a power cut. Only the node's user reads them."""
+"""Replaces files in one step, and makes files and folders outlive a power cut."""
 
 import fcntl
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import BinaryIO
+
+ORDINARY_MODE = 0o666
+"""The mode of a file without secrets: the umask decides who reads it."""
+
+
+@contextmanager
+def replacing(path: Path, *, mode: int = 0o600, draft: Path | None = None) -> Iterator[BinaryIO]:
+    """Yields a file that takes the place of ``path`` if the block succeeds. Blocks. Raises OSError.
+
+    No reader sees a part of it, but a power cut may lose it: :func:`replace_file` waits for the disk. The file is at ``draft``
+    meanwhile, and stays there after a failure. Processes that write at the same time each need their own.
+    """
+    draft = draft or path.with_name(f".{path.name}.new")
+    with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "wb") as file:
+        yield file
+    draft.replace(path)
 
 
 def replace_file(path: Path, content: bytes) -> None:
-    """Writes a file whole or not at all. Blocks. Raises OSError."""
+    """Writes a file whole or not at all, so that it outlives a power cut. Only its owner reads it. Blocks. Raises OSError."""
     make_folder(path.parent)
-    new = path.with_name(f".{path.name}.new")
-    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+    with replacing(path) as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
-    new.replace(path)
     sync_folder(path.parent)
 
 

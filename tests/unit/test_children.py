@@ -1,13 +1,16 @@
 """What processes that a node starts know of its environment: no settings, no passwords, no addresses with keys in them."""
 
 import ast
+import signal
 from collections.abc import Iterator
 from pathlib import Path
+from subprocess import PIPE
 
 import pytest
 
 import veil
 from tests.syntax import parsed
+from veil import subprocesses
 from veil.child import OUTSIDE, environment
 
 SOURCES = Path(veil.__file__).parent
@@ -26,15 +29,13 @@ def starts() -> Iterator[tuple[str, ast.Call]]:
             continue
         for call in (node for node in ast.walk(parsed(path.read_text())) if isinstance(node, ast.Call)):
             called = ast.unparse(call.func)
-            if called in ("subprocess.run", "subprocess.Popen", "asyncio.create_subprocess_exec", "spawn"):
+            if called in ("subprocesses.run", "subprocesses.start", "subprocesses.start_blocking", "spawn"):
                 yield f"{name}:{call.lineno}", call
 
 
 def test_no_program_gets_the_environment_of_the_node() -> None:
     found = dict(starts())
     assert len(found) > 10
-    without = [where for where, call in found.items() if not any(one.arg == "env" for one in call.keywords)]
-    assert not without, "give them veil.child.environment()"
     whole = [
         where for where, call in found.items() for one in call.keywords if one.arg == "env" and "os.environ" in ast.unparse(one)
     ]
@@ -49,3 +50,21 @@ def test_passwords_and_keys_stay_here(monkeypatch: pytest.MonkeyPatch) -> None:
     assert environment()["LANG"] == "C.UTF-8"
     assert not {"VEIL_CHAIN_RPC", "HTTPS_PROXY", "LC_ALL"} & environment().keys()
     assert environment(*OUTSIDE)["HTTPS_PROXY"] == "http://me:password@proxy.example"
+
+
+@pytest.mark.parametrize("env", [None, {}, {"ONLY": "this"}])
+async def test_a_child_gets_the_common_variables_or_those_named(
+    env: dict[str, str] | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("VEIL_CHAIN_RPC", "https://rpc.example/v3/API-KEY")
+    wanted = "".join(f"{name}={value}\n" for name, value in (environment() if env is None else env).items()).encode()
+    assert subprocesses.run(["env"], env=env, stdout=PIPE).stdout == wanted
+    assert subprocesses.start_blocking(["env"], env=env, stdout=PIPE).communicate()[0] == wanted
+    assert (await (await subprocesses.start("env", env=env, stdout=PIPE)).communicate())[0] == wanted
+
+
+async def test_a_child_ends_with_its_deadline() -> None:
+    process = await subprocesses.start("sleep", "60")
+    with pytest.raises(TimeoutError):
+        await subprocesses.finish(process, deadline_s=0)
+    assert process.returncode == -signal.SIGKILL

@@ -12,11 +12,11 @@ from typing import Any
 
 import psutil
 
+from veil import subprocesses
 from veil.backups import jail
 from veil.backups.diagnosis import RETRYING, is_hopeless
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import RepositoryRelay
-from veil.child import environment
 
 WATCH_PERIOD_S = 0.2
 """How often the limits are checked."""
@@ -68,12 +68,11 @@ class ResticProcess:
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(ours)
             with theirs:
-                child = await asyncio.create_subprocess_exec(
+                child = await subprocesses.start(
                     *(sys.executable, "-I", "-S", jail.__file__, str(theirs.fileno())),
                     stdin=asyncio.subprocess.DEVNULL,
                     stdout=asyncio.subprocess.PIPE,
                     stderr=asyncio.subprocess.PIPE,
-                    env=environment(),
                     pass_fds=(theirs.fileno(),),
                     start_new_session=True,
                     limit=LINE_MAX_BYTES,

@@ -22,7 +22,9 @@ from pathlib import Path
 
 import msgspec
 
+from veil import subprocesses
 from veil.chain.endpoints.rpc import Rpc
+from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Address, Clock, SystemClock
 
@@ -105,7 +107,7 @@ class DevChain:
         self._keep_states = keep_states
         self._persist = persist
         self._clock = clock or SystemClock()
-        self._child: subprocess.Popen[bytes] | None = None
+        self._child: subprocesses.BlockingProcess | None = None
         self.pid = 0
         self.port = 0
         self._recall()
@@ -155,13 +157,18 @@ class DevChain:
         # Without it anvil also moves old states to disk, and after a reorg onto one of those no contract has code.
         command += ["--prune-history", str(self._keep_states)] if self._keep_states else ["--prune-history"]
         with (self._directory / "anvil.log").open("ab") as log:
-            self._child = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd=self._directory
+            self._child = subprocesses.start_blocking(
+                command,
+                env=os.environ,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+                cwd=self._directory,
             )
         self.pid = self._child.pid
-        record = self._directory / "chain.json.new"
-        record.write_text(json.dumps({"pid": self.pid, "port": self.port}))
-        record.replace(self._directory / "chain.json")
+        with replacing(self._directory / "chain.json", mode=ORDINARY_MODE) as file:
+            file.write(json.dumps({"pid": self.pid, "port": self.port}).encode())
 
     async def _wait_ready(self) -> None:
         deadline = self._clock.monotonic_s() + START_DEADLINE_S

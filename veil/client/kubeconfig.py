@@ -105,12 +105,11 @@ def dump(configs: Mapping[str, KubeConfig], current: str) -> str:
 
 def write(path: Path, configs: Mapping[str, KubeConfig], current: str) -> None:
     """Write :func:`dump` to ``path``, readable by its owner only, in one step."""
+    from veil.durable import replacing  # most commands only read
+
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    draft = path.with_name(f".{path.name}.{os.getpid()}")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "w") as file:
-        file.write(dump(configs, current))
-    draft.replace(path)
+    with replacing(path, draft=path.with_name(f".{path.name}.{os.getpid()}")) as file:
+        file.write(dump(configs, current).encode())
 
 
 def _cluster(config: KubeConfig) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 
 SOCKET_PATH_MAX_BYTES = 107
@@ -132,6 +133,5 @@ class Layout:
 
     def save(self, record: ClusterRecord) -> None:
         """Replace the record at once or not at all."""
-        draft = self.record.with_suffix(".new")
-        draft.write_text(json.dumps(asdict(record), indent=2) + "\n")
-        draft.replace(self.record)
+        with replacing(self.record, mode=ORDINARY_MODE) as file:
+            file.write(json.dumps(asdict(record), indent=2).encode() + b"\n")

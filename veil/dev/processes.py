@@ -8,6 +8,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from veil import subprocesses
 from veil.dev.layout import ProcessRecord
 
 STOP_GRACE_S = 15.0
@@ -47,7 +48,7 @@ def spawn(role: str, command: Sequence[str], *, log: Path, env: Mapping[str, str
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("VEIL_")}
     log.parent.mkdir(parents=True, exist_ok=True)
     with log.open("ab") as output:
-        child = subprocess.Popen(
+        child = subprocesses.start_blocking(
             list(command),
             stdin=subprocess.DEVNULL,
             stdout=output,

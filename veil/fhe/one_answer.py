@@ -4,6 +4,7 @@ import asyncio
 import sys
 from collections.abc import Sequence
 
+from veil import subprocesses
 from veil.child import environment
 from veil.errors import DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
@@ -14,7 +15,7 @@ async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float)
 
     Raises DeadlineExceeded, and FheUnavailable with the last line that the child wrote to standard error.
     """
-    process = await asyncio.create_subprocess_exec(
+    process = await subprocesses.start(
         sys.executable,
         "-W",
         "ignore",
@@ -26,14 +27,9 @@ async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float)
         stderr=asyncio.subprocess.PIPE,
     )
     try:
-        async with asyncio.timeout(deadline_s):
-            output, errors = await process.communicate(frames.framed(request))
+        output, errors = await subprocesses.finish(process, frames.framed(request), deadline_s=deadline_s)
     except TimeoutError as error:
         raise DeadlineExceeded(f"the key ceremony took over {deadline_s:.0f} s", hint="use a less busy machine") from error
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
     if process.returncode != 0:
         last = (errors.decode(errors="replace").strip().splitlines() or ["no output"])[-1]
         raise FheUnavailable(

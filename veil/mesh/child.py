@@ -8,6 +8,7 @@ the parent's to handle. It is started again, with growing, jittered pauses, for 
 import asyncio
 import contextlib
 import logging
+import os
 import socket
 import sys
 from collections.abc import Callable, Iterable
@@ -15,6 +16,7 @@ from typing import SupportsIndex
 
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
+from veil import subprocesses
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
 from veil.log_format import level_of
 from veil.loops import cleanup_timeout
@@ -165,11 +167,12 @@ class Child:
         ours, theirs = socket.socketpair()
         try:
             with theirs:
-                self._process = await asyncio.create_subprocess_exec(
+                self._process = await subprocesses.start(
                     *(sys.executable, "-m", "veil.mesh.meshd", "--fd", str(theirs.fileno())),
                     stdin=asyncio.subprocess.DEVNULL,
                     stdout=asyncio.subprocess.DEVNULL,
                     stderr=asyncio.subprocess.PIPE,
+                    env=os.environ,
                     pass_fds=[theirs.fileno()],
                     start_new_session=True,
                     limit=LOG_LINE_MAX_BYTES,

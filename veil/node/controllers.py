@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
+from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
 from veil.loops import Backoff, cleanup_timeout
@@ -85,7 +86,7 @@ class ControllersChild:
 
     async def _run_once(self) -> int:
         with self._log_file.open("ab") as output:
-            self._process = process = await asyncio.create_subprocess_exec(
+            self._process = process = await subprocesses.start(
                 sys.executable,
                 str(launcher_path()),
                 "--socket",

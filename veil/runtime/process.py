@@ -22,6 +22,8 @@ from pathlib import Path
 
 import psutil
 
+from veil import subprocesses
+from veil.durable import replacing
 from veil.errors import ContainerFailed, DeadlineExceeded, NotFound
 from veil.runtime.ids import check_id
 from veil.runtime.images.credentials import RegistryLogin
@@ -182,7 +184,7 @@ class ProcessRuntime:
             raise ContainerFailed(f"container {id} is not running", hint="start it first")
         spec = await asyncio.to_thread(_read_spec, home)
         try:
-            process = await asyncio.create_subprocess_exec(
+            process = await subprocesses.start(
                 *command,
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.PIPE,
@@ -366,10 +368,8 @@ def _write_spec(home: Path, spec: ContainerSpec) -> None:
         "labels": dict(spec.labels),
     }
     (home / "work").mkdir(parents=True, exist_ok=True)
-    new = home / "spec.json.new"
-    new.touch(mode=0o600)
-    new.write_text(json.dumps(plain))
-    new.rename(home / "spec.json")
+    with replacing(home / "spec.json") as file:
+        file.write(json.dumps(plain).encode())
 
 
 def _read_spec(home: Path) -> ContainerSpec:

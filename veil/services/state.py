@@ -4,6 +4,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.durable import replacing
 from veil.services.routes import GatewayState
 from veil.wire.network_policies import Protocol
 
@@ -211,10 +212,8 @@ class StateFile:
 
     def write(self, state: CarrierState) -> None:
         """Replaces the file, which only its owner may read. Raises OSError."""
-        new = self._path.with_name(f".{self._path.name}.new")
-        new.touch(mode=0o600)
-        new.write_bytes(msgspec.json.encode(state))
-        new.replace(self._path)
+        with replacing(self._path) as file:
+            file.write(msgspec.json.encode(state))
 
     def read(self) -> CarrierState:
         """Returns the newest state; that costs next to nothing while it is the same file. Raises OSError where there is none."""

@@ -8,10 +8,9 @@ import logging
 import re
 import shutil
 import tempfile
-from contextlib import suppress
 from pathlib import Path
 
-from veil import child
+from veil import child, subprocesses
 from veil.errors import RuntimeFailed
 from veil.signatures.bundles import SIGNS_IMAGE
 from veil.signatures.signers import ImageSigner, root_parts
@@ -107,7 +106,7 @@ def _prepared(folder: Path, stored: StoredSignatures, signer: ImageSigner) -> li
 async def _run(command: list[str], folder: Path) -> tuple[int, str]:
     """Returns the exit code and the output. Raises RuntimeFailed."""
     try:
-        process = await asyncio.create_subprocess_exec(
+        process = await subprocesses.start(
             *command,
             cwd=folder,
             env=child.environment() | {"HOME": str(folder)},
@@ -118,15 +117,9 @@ async def _run(command: list[str], folder: Path) -> tuple[int, str]:
     except OSError as error:
         raise RuntimeFailed(f"cosign cannot be started: {error.strerror}", hint=INSTALL) from error
     try:
-        async with asyncio.timeout(RUN_MAX_S):
-            said, _ = await process.communicate()
+        said, _ = await subprocesses.finish(process, deadline_s=RUN_MAX_S)
     except TimeoutError as error:
         raise RuntimeFailed(f"cosign did not answer within {RUN_MAX_S:.0f} s", hint="check the machine's load") from error
-    finally:
-        if process.returncode is None:
-            with suppress(ProcessLookupError):
-                process.kill()
-            await process.wait()
     if (code := await process.wait()) < 0:
         raise RuntimeFailed(f"cosign was ended by signal {-code}", hint="check the machine's memory")
     return code, said.decode(errors="replace")

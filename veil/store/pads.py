@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from veil.durable import replacing
 from veil.errors import StorageUnavailable
 from veil.types import DIGEST_BYTES, Digest, PeerId
 from veil.wire.codec import sha256
@@ -58,10 +59,9 @@ class PadFiles:
         path = self._directory / file.name
         draft = path.with_suffix(".new")
         try:
-            with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as written:
+            with replacing(path, draft=draft) as written:
                 written.write(len(pads[0]).to_bytes(_SIZE_BYTES, "big"))
                 written.writelines(sha256(pad) + pad for pad in pads)
-            draft.replace(path)
         except OSError as error:
             draft.unlink(missing_ok=True)
             raise _unavailable(path, error) from error

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Literal, NamedTuple, TypeVar
 
+from veil.durable import replacing
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable, WireInvalid
 from veil.types import DIGEST_BYTES, Clock, Digest, RoundId
 from veil.wire.codec import Message, decode, encode, sha256
@@ -135,10 +136,10 @@ class Transcripts:
             self._remove(next(iter(self._files)))
         path, draft, now_s = self._directory / name, self._directory / f"{name}.new", self._clock.now_s()
         try:
-            with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+            with replacing(path, draft=draft) as file:
                 file.write(content)
-            os.utime(draft, (now_s, now_s))
-            draft.replace(path)
+                file.flush()
+                os.utime(draft, (now_s, now_s))
         except OSError as error:
             draft.unlink(missing_ok=True)
             raise _unavailable(path, error) from error

@@ -107,7 +107,7 @@ def test_what_runs_is_said_in_a_file_and_a_full_disk_is_no_bug(tmp_path: Path) -
     endpoint.say("https://x:1", {"meshd": 7})
     said = tmp_path / "endpoint.json"
     assert json.loads(said.read_text()) == {"api": "https://x:1", "pids": {"meshd": 7}}
-    (tmp_path / "endpoint.new").mkdir()
+    (tmp_path / ".endpoint.json.new").mkdir()
     endpoint.say("https://x:1", {"meshd": 7})
     with pytest.raises(StorageUnavailable):
         endpoint.say("https://x:1", {"meshd": 8})

@@ -30,6 +30,7 @@ from veil.agent.plan.addresses import Addresses
 from veil.agent.plan.network_spec import ALIASES, HOSTS, NAMESPACE, RESOLV, Network
 from veil.agent.plan.resolvers import names_conf, resolv_conf
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
+from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import Conflict, ContainerFailed, VeilError
 from veil.runtime.locks import Locks
 from veil.runtime.machine import cni
@@ -589,6 +590,5 @@ def _in_full(record: _Record, name: str) -> tuple[str, ...]:
 
 
 def _write(path: Path, content: bytes) -> None:
-    new = path.with_name(f".{path.name}.new")
-    new.write_bytes(content)
-    new.replace(path)
+    with replacing(path, mode=ORDINARY_MODE) as file:
+        file.write(content)

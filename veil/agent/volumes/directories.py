@@ -8,6 +8,7 @@ inside a mount can change where a listed path leads.
 """
 
 import base64
+import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,6 +22,7 @@ from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
 from veil.agent.volumes.made_claims import MadeClaims
 from veil.agent.volumes.nfs import NfsMounts
 from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
+from veil.durable import replacing
 from veil.errors import Forbidden, NotFound
 from veil.manifest.values.quantity import parse_bytes
 from veil.runtime.locks import ThreadLocks
@@ -352,10 +354,10 @@ def _write(path: Path, content: bytes, mode: int) -> None:
     """Writes a file whole or not at all, and leaves one alone that has this content, because containers may be reading it."""
     if path.exists() and path.read_bytes() == content:
         return
-    new = path.with_name(f".{path.name}.new")
-    new.write_bytes(content)
-    new.chmod(mode)
-    new.replace(path)
+    with replacing(path) as file:
+        file.write(content)
+        file.flush()
+        os.fchmod(file.fileno(), mode)
 
 
 def _places_in(template: Mapping[str, Any], name: str) -> dict[str, bool]:

@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import NotFound
 from veil.runtime.machine.mounts import mounts
 
@@ -24,7 +24,7 @@ def answers(point: Path) -> bool:
     A process that can be killed asks.
     """
     command, quiet = ("stat", "--file-system", str(point)), subprocess.DEVNULL
-    asking = subprocess.Popen(command, env=environment(), stdin=quiet, stdout=quiet, stderr=quiet)
+    asking = subprocesses.start_blocking(command, stdin=quiet, stdout=quiet, stderr=quiet)
     with contextlib.suppress(subprocess.TimeoutExpired):
         return asking.wait(ANSWER_S) == 0
     asking.kill()

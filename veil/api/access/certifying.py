@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from veil.api.access.tls import ApiCertificates
+from veil.durable import replacing
 
 CA_DAYS = 3650
 SERVER_DAYS = 365
@@ -123,11 +124,8 @@ def _write_key(path: Path, key: ec.EllipticCurvePrivateKey) -> None:
 
 
 def _write(path: Path, data: bytes) -> None:
-    draft = path.with_name(f".{path.name}.{os.getpid()}")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
+    with replacing(path, draft=path.with_name(f".{path.name}.{os.getpid()}")) as file:
         file.write(data)
-    draft.replace(path)
 
 
 if __name__ == "__main__":

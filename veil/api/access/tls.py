@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import ConfigInvalid
 from veil.types import Clock
 
@@ -39,7 +39,7 @@ def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> 
     """
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     command = [sys.executable, "-m", "veil.api.access.certifying", str(directory), str(clock.now_s()), *hosts]
-    done = subprocess.run(command, env=environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    done = subprocesses.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
     if done.returncode:
         said = (done.stderr.splitlines() or [f"exit code {done.returncode}"])[-1]
         raise ConfigInvalid(

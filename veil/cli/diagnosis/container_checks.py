@@ -1,12 +1,14 @@
 """Checks for `veil doctor` what keeps containers from the machine, as the node found it when it was last started."""
 
 import asyncio
+import os
 import shutil
 import subprocess
 from collections.abc import Iterator
 from itertools import starmap
 from pathlib import Path
 
+from veil import subprocesses
 from veil.cli.diagnosis.kernels import kernel_advice
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings
@@ -87,7 +89,9 @@ def _of_class(name: str, runs: str) -> CheckResult:
     if program != (runs or RUNC):
         return CheckResult(check, Level.OK, f"{program} is there")
     try:
-        done = subprocess.run([found, "--version"], capture_output=True, text=True, timeout=ANSWER_S, check=True)
+        done = subprocesses.run(
+            [found, "--version"], env=os.environ, capture_output=True, text=True, timeout=ANSWER_S, check=True
+        )
     except (OSError, subprocess.SubprocessError) as error:
         return CheckResult(check, Level.FAIL, f"{program} does not say its version: {error}", "is it the right program?")
     return CheckResult(check, Level.OK, done.stdout.partition("\n")[0])

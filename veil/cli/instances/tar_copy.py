@@ -217,6 +217,6 @@ def _put(arrived: Path, target: Path) -> None:
             _put(one, target / one.name)
         return
     try:
-        os.replace(arrived, target)
+        os.replace(arrived, target)  # noqa: TID251 - what tar has unpacked
     except OSError as error:
         raise ConfigInvalid(f"{target}: cannot be replaced: {error.strerror}", hint="copy to another place") from error

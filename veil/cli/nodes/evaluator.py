@@ -1,12 +1,13 @@
 """Implements `veil evaluator`: what members of a key committee, and machines that make keys, need besides Veil."""
 
 import importlib.util
+import os
 import shutil
-import subprocess
 import sys
 
 import click
 
+from veil import subprocesses
 from veil.cli.groups import CommandGroup
 from veil.errors import ConfigInvalid, Unavailable
 from veil.fhe.evaluation import installed
@@ -31,10 +32,10 @@ def install() -> None:
     installed.check_python(sys.version_info[:2])
     command = installing(sys.executable, has_pip=importlib.util.find_spec("pip") is not None)
     click.echo(f"$ {' '.join(command)}", err=True)
-    if subprocess.run(command, check=False).returncode:
+    if subprocesses.run(command, env=os.environ, check=False).returncode:
         raise Unavailable("the installation failed: see the output above", hint="you can safely run the command again")
     proof = [sys.executable, "-c", "import veil.fhe.evaluation.epoch_circuits, veil.fhe.concrete_import"]
-    if subprocess.run(proof, check=False).returncode:
+    if subprocesses.run(proof, env=os.environ, check=False).returncode:
         raise Unavailable("the installed evaluator does not load: see the output above", hint="Concrete needs x86_64 Linux")
     click.echo("the evaluator is installed; `veil key classes` tries it out", err=True)
 

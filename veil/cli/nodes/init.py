@@ -13,6 +13,7 @@ import click
 
 from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
+from veil.durable import replacing
 
 PORT = 4001
 """Other machines have to reach a node; the default of VEIL_LIBP2P_LISTEN is for clusters on one machine."""
@@ -206,10 +207,8 @@ def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list
         if signer is None and operator_key not in found:
             LocalSigner.generate().save(operator_key)
         if settings not in found:
-            draft = settings.with_suffix(".draft")
-            draft.write_text(settings_text(values))
-            draft.chmod(0o600)
-            draft.replace(settings)
+            with replacing(settings) as file:
+                file.write(settings_text(values).encode())
     except OSError as error:
         raise ConfigInvalid(f"{directory}: {error.strerror}", hint="name a directory that you may write") from error
     fields = {

@@ -27,6 +27,7 @@ from veil.cli.registry.dealers import check_independent, check_usable, doubted_t
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
 from veil.cli.registry.registration import fetched_epoch
 from veil.cli.registry.sealed_marks import OR_FORCE
+from veil.durable import ORDINARY_MODE, replacing
 
 if TYPE_CHECKING:
     from veil.ceremony.epoch_admin import EpochState
@@ -334,9 +335,8 @@ def public(file: Path, directory: Path) -> None:
     keys = asyncio.run(read())
     if not keys:
         raise NotFound("the registry has no key epoch", hint="its administrator holds a key ceremony first")
-    draft = file.with_name(file.name + ".draft")
-    draft.write_bytes(b"".join(keys.values()))
-    draft.replace(file)
+    with replacing(file, mode=ORDINARY_MODE) as written:
+        written.writelines(keys.values())
     for epoch, content in keys.items():
         click.echo(f"epoch {epoch}: SHA-256 {hashlib.sha256(content).hexdigest()}")
 

@@ -13,6 +13,7 @@ from typing import Literal
 
 import msgspec
 
+from veil import subprocesses
 from veil.child import EXIT_MEMORY, environment
 from veil.errors import CiphertextInvalid, DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
@@ -61,7 +62,7 @@ class EvalChild:
         settings = EvaldSettings(
             memory_limit_bytes=memory_limit_bytes, threads=threads or 0, keys_directory=os.fsencode(keys_directory or "")
         )
-        process = await asyncio.create_subprocess_exec(
+        process = await subprocesses.start(
             sys.executable,
             "-m",
             "veil.fhe.evaluation.evald",

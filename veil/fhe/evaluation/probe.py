@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from veil import subprocesses
 from veil.errors import DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
 from veil.fhe.circuits.spec import Parameters
@@ -68,7 +69,7 @@ async def reachable_classes(parameters: Parameters) -> Reachable:
 
 
 async def _probe(parameters: Parameters) -> DeterminismProbe:
-    process = await asyncio.create_subprocess_exec(
+    process = await subprocesses.start(
         sys.executable,
         "-m",
         "veil.fhe.evaluation.probe_child",
@@ -78,14 +79,9 @@ async def _probe(parameters: Parameters) -> DeterminismProbe:
         env=child_environment(),
     )
     try:
-        async with asyncio.timeout(PROBE_DEADLINE_S):
-            output, errors = await process.communicate(frames.framed([parameters.encode()]))
+        output, errors = await subprocesses.finish(process, frames.framed([parameters.encode()]), deadline_s=PROBE_DEADLINE_S)
     except TimeoutError as error:
         raise DeadlineExceeded(f"the probe took over {PROBE_DEADLINE_S:.0f} s", hint="use a less busy machine") from error
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
     if process.returncode != 0:
         last = (errors.decode(errors="replace").strip().splitlines() or ["no output"])[-1]
         raise FheUnavailable(

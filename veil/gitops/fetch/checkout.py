@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.errors import FetchTimeout, GitUnavailable, VeilError
 from veil.gitops.fetch import fetchd
@@ -63,7 +64,7 @@ async def checkout(
 
 async def _ask(request: FetchRequest) -> FetchAnswer:
     deadline_s = request.limits.deadline_s
-    process = await asyncio.create_subprocess_exec(
+    process = await subprocesses.start(
         sys.executable,
         "-m",
         "veil.gitops.fetch.fetchd",

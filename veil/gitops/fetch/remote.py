@@ -16,7 +16,7 @@ from dulwich.errors import GitProtocolError, HangupException, NotGitRepository
 from dulwich.object_store import peel_sha
 from dulwich.repo import Repo
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RepositoryNotFound, RequestFailed
 from veil.gitops.fetch import advertisement, https, ssh
 from veil.gitops.fetch.address import Credentials, Remote
@@ -146,12 +146,11 @@ async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[R
     address = await asyncio.to_thread(ssh.address, remote)
     with ssh.Ssh(remote, address) as files:
         try:
-            process = await asyncio.create_subprocess_exec(
+            process = await subprocesses.start(
                 *files.command(ssh.upload_pack(remote), version=2),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.PIPE,
-                env=environment(),
                 start_new_session=True,
             )
         except FileNotFoundError:

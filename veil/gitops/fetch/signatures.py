@@ -16,6 +16,7 @@ import msgspec
 from dulwich.objects import SIGNATURE_SSH, Commit, Tag
 from dulwich.repo import Repo
 
+from veil import subprocesses
 from veil.errors import ConfigInvalid, SignatureRefused
 from veil.gitops.fetch.refs import TAGS, ResolvedRef
 
@@ -132,7 +133,7 @@ def _by_gpg(keys: str, payload: bytes, folder: Path) -> str | None:
 
 def _run(command: list[str], data: bytes, folder: Path) -> subprocess.CompletedProcess[bytes]:
     environment = {"PATH": os.environ.get("PATH", os.defpath), "HOME": str(folder), "LC_ALL": "C"}
-    return subprocess.run(command, input=data, capture_output=True, env=environment, check=False)
+    return subprocesses.run(command, input=data, capture_output=True, env=environment, check=False)
 
 
 def _signers(keys: str) -> Iterator[str]:

@@ -25,7 +25,7 @@ from dulwich.errors import GitProtocolError
 from dulwich.objects import ObjectID
 from dulwich.repo import Repo
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import CommitGone, GitUnavailable, LimitExceeded, VeilError
 from veil.gitops.fetch import https, ssh
 from veil.gitops.fetch.address import Remote, addresses_of
@@ -179,7 +179,7 @@ def _over_ssh(files: ssh.Ssh, said: IO[bytes], heard: _Heard) -> GitClient:
         def run_command(self, host: str, command: bytes, *_: object, **__: object) -> SubprocessWrapper:
             arguments, pipe = files.command(command.decode(), version=2), subprocess.PIPE
             try:
-                process = subprocess.Popen(arguments, env=environment(), bufsize=0, stdin=pipe, stdout=pipe, stderr=said)
+                process = subprocesses.start_blocking(arguments, bufsize=0, stdin=pipe, stdout=pipe, stderr=said)
             except FileNotFoundError:
                 raise ssh.missing() from None
             carrier = SubprocessWrapper(process)

@@ -7,6 +7,7 @@ from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ApiCertificates, ensure_certificates
 from veil.client.kubeconfig import KubeConfig, write
 from veil.config import NodeSettings
+from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.mesh.interfaces import machine_addresses
 from veil.types import Secret, SystemClock
@@ -72,10 +73,9 @@ class Endpoint:
         text = json.dumps({"api": server, "pids": pids}) + "\n"
         if text == self._last_said:
             return
-        draft = self._said.with_suffix(".new")
         try:
-            draft.write_text(text)
-            draft.replace(self._said)
+            with replacing(self._said, mode=ORDINARY_MODE) as file:
+                file.write(text.encode())
         except OSError as error:
             raise StorageUnavailable(f"{self._said}: {error.strerror}", hint="make room on the disk") from error
         self._last_said = text

@@ -11,6 +11,7 @@ import sys
 
 import msgspec
 
+from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.errors import Refused
 
@@ -43,21 +44,16 @@ class Issued(msgspec.Struct, frozen=True, kw_only=True):
 
 async def issue(order: Order) -> Issued:
     """Carries out ``order`` in a process that ends when its caller stops waiting. Raises Refused with what the server says."""
-    process = await asyncio.create_subprocess_exec(
+    process = await subprocesses.start(
         *(sys.executable, "-m", "veil.node.sites.issuing"),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         env=environment(*OUTSIDE) | ({"REQUESTS_CA_BUNDLE": order.authorities} if order.authorities else {}),
     )
     try:
-        async with asyncio.timeout(DEADLINE_S):
-            said, _ = await process.communicate(msgspec.json.encode(order))
+        said, _ = await subprocesses.finish(process, msgspec.json.encode(order), deadline_s=DEADLINE_S)
     except TimeoutError as error:
         raise Refused(f"{order.directory} did not complete the order in time") from error
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
     if process.returncode:
         raise Refused(f"the process that requests certificates ended with {process.returncode}", hint="see the node's log")
     issued = msgspec.json.decode(said, type=Issued)

@@ -4,11 +4,11 @@ Kubernetes collects pods, and administrators may delete finished Jobs. Work must
 """
 
 import logging
-import os
 from pathlib import Path
 
 import msgspec
 
+from veil.durable import replace_file
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 
@@ -73,16 +73,7 @@ class PodRecords:
     def put(self, key: ReplicaKey, record: PodRecord) -> None:
         """Replaces a record. It is on the disk, whole, when this returns."""
         path = self._root / f"{key.text}{_SUFFIX}"
-        with (draft := path.with_suffix(".new")).open("wb") as file:
-            file.write(msgspec.json.encode((key, record)))
-            file.flush()
-            os.fsync(file.fileno())
-        draft.replace(path)
-        directory = os.open(self._root, os.O_RDONLY)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        replace_file(path, msgspec.json.encode((key, record)))
         self._records[key] = record
 
     def remove(self, key: ReplicaKey) -> None:

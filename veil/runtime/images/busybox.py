@@ -5,13 +5,13 @@ Deterministic: the same busybox gives the same bytes and so the same digests on 
 
 import gzip
 import io
-import subprocess
 import tarfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from veil.child import environment
+from veil import subprocesses
+from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ImageUnavailable
 from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
 from veil.runtime.images.oci import architecture, sha256
@@ -58,9 +58,7 @@ def build_busybox(path: Path) -> str:
 def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
     """Returns a layer with all of busybox's programs, and with further ``programs`` by their paths. Raises ImageUnavailable."""
     busybox = find_busybox()
-    applets = subprocess.run(
-        [str(busybox), "--list"], env=environment(), check=True, capture_output=True, text=True, timeout=10
-    ).stdout.split()
+    applets = subprocesses.run([str(busybox), "--list"], check=True, capture_output=True, text=True, timeout=10).stdout.split()
     layer = _layer(busybox.read_bytes(), sorted({*applets, "sh"} - {"busybox"}), programs or {})
     return PackedLayer(sha256(layer), gzip.compress(layer, compresslevel=6, mtime=0))
 
@@ -69,12 +67,10 @@ def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | N
     """Writes an image of this one layer as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
     platform = {"architecture": architecture(), "os": "linux"}
     whole = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
-    new = path.with_name(path.name + ".new")
-    with new.open("wb") as file, LayoutWriter(file) as out:
+    with replacing(path, mode=ORDINARY_MODE) as file, LayoutWriter(file) as out:
         described = out.add_json(CONFIG_TYPE, whole)
         packed = out.add(f"{LAYER_TYPE}+gzip", io.BytesIO(layer.gzipped))
         out.finish(described, [packed], platform=platform)
-    new.rename(path)
 
 
 async def load_busybox(runtime: Runtime, archive: Path) -> list[str]:

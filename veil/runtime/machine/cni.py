@@ -11,7 +11,6 @@ Source: Container Network Interface specification 0.4.0.
 """
 
 import asyncio
-import contextlib
 import json
 import os
 from collections.abc import Mapping, Sequence
@@ -20,7 +19,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import ContainerFailed, NotFound
 from veil.runtime.machine.leases import INTERFACE, Leases
 from veil.runtime.ports import PortMapping
@@ -134,7 +133,7 @@ class Plugins:
         return _document(output) if output.strip() else None
 
     async def _ask(self, plugin: str, command: str, given: bytes, variables: Mapping[str, str]) -> bytes:
-        process = await asyncio.create_subprocess_exec(
+        process = await subprocesses.start(
             str(self._directory / plugin),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
@@ -142,18 +141,12 @@ class Plugins:
             env=dict(variables),
         )
         try:
-            async with asyncio.timeout(PLUGIN_TIMEOUT_S):
-                output, complaint = await process.communicate(given)
-        except BaseException as error:
-            with contextlib.suppress(ProcessLookupError):
-                process.kill()
-            await process.wait()
-            if isinstance(error, TimeoutError):
-                raise ContainerFailed(
-                    f"CNI plugin {plugin} {command} took over {PLUGIN_TIMEOUT_S:.0f} s",
-                    hint="another program may hold the lock of iptables",
-                ) from error
-            raise
+            output, complaint = await subprocesses.finish(process, given, deadline_s=PLUGIN_TIMEOUT_S)
+        except TimeoutError as error:
+            raise ContainerFailed(
+                f"CNI plugin {plugin} {command} took over {PLUGIN_TIMEOUT_S:.0f} s",
+                hint="another program may hold the lock of iptables",
+            ) from error
         if process.returncode:
             words = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no output")
             raise ContainerFailed(f"CNI plugin {plugin} {command}: {words}", hint="see the machine's interfaces and iptables")
@@ -188,7 +181,7 @@ def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:
 async def remove_interface(name: str) -> None:
     """Removes a network interface. Not there = done."""
     quiet = asyncio.subprocess.DEVNULL
-    process = await asyncio.create_subprocess_exec("ip", "link", "delete", name, env=environment(), stderr=quiet)
+    process = await subprocesses.start("ip", "link", "delete", name, stderr=quiet)
     await process.wait()
 
 

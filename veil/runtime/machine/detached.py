@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil import subprocesses
 from veil.errors import ContainerFailed
 
 SPAWN_DEADLINE_S = 10.0
@@ -163,7 +164,7 @@ def _launch(command: Sequence[str], record: Path, env: Mapping[str, str], cwd: P
     record.unlink(missing_ok=True)
     try:
         with stdout.open("ab") as out, stderr.open("ab") as err:
-            subprocess.run(
+            subprocesses.run(
                 ["setsid", "--fork", "/bin/sh", "-c", _RECORD_SELF, str(record), *command],
                 check=True,
                 stdin=subprocess.DEVNULL,

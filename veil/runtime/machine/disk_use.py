@@ -9,11 +9,10 @@ import contextlib
 import os
 import shutil
 import stat
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from veil.child import environment
+from veil import subprocesses
 
 ENTRIES_MAX = 1 << 20
 """How many files and directories are counted at most: some seconds' work."""
@@ -64,7 +63,7 @@ def remove_tree(root: Path) -> None:
     with contextlib.suppress(RecursionError):
         shutil.rmtree(root, ignore_errors=True)
     if root.exists():
-        subprocess.run(["rm", "-rf", "--one-file-system", "--", str(root)], env=environment(), check=False, capture_output=True)
+        subprocesses.run(["rm", "-rf", "--one-file-system", "--", str(root)], check=False, capture_output=True)
 
 
 def _walk(root: Path) -> Iterator[os.stat_result | None]:

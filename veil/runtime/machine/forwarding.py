@@ -11,7 +11,7 @@ from collections.abc import Collection
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from veil.child import environment
+from veil import subprocesses
 from veil.runtime.machine.nft import may_have_table
 
 _FIREWALLD = "firewalld"
@@ -97,7 +97,7 @@ async def _ask(*command: str) -> str | None:
     rules at all."""
     pipe, quiet = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
-        process = await asyncio.create_subprocess_exec(*command, env=environment(), stdout=pipe, stderr=quiet)
+        process = await subprocesses.start(*command, stdout=pipe, stderr=quiet)
     except FileNotFoundError:
         return None
     printed, _ = await process.communicate()

@@ -20,7 +20,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import ContainerFailed, NotFound
 from veil.runtime.machine import netlink
 from veil.runtime.machine.netlink import NetlinkMessage
@@ -142,21 +142,13 @@ def _missing() -> NotFound:
 async def _nft(*arguments: str, given: str = "") -> str:
     pipe = asyncio.subprocess.PIPE
     try:
-        process = await asyncio.create_subprocess_exec(
-            PROGRAM, *arguments, env=environment(), stdin=pipe, stdout=pipe, stderr=pipe
-        )
+        process = await subprocesses.start(PROGRAM, *arguments, stdin=pipe, stdout=pipe, stderr=pipe)
     except FileNotFoundError as error:
         raise _missing() from error
     try:
-        async with asyncio.timeout(DEADLINE_S):
-            output, complaint = await process.communicate(given.encode())
-    except BaseException as error:
-        with contextlib.suppress(ProcessLookupError):
-            process.kill()
-        await process.wait()
-        if isinstance(error, TimeoutError):
-            raise ContainerFailed(f"nft took over {DEADLINE_S:.0f} s", hint="is the machine overloaded?") from error
-        raise
+        output, complaint = await subprocesses.finish(process, given.encode(), deadline_s=DEADLINE_S)
+    except TimeoutError as error:
+        raise ContainerFailed(f"nft took over {DEADLINE_S:.0f} s", hint="is the machine overloaded?") from error
     if process.returncode:
         said = (complaint.decode(errors="replace").strip() or "no output").splitlines()[0]
         raise ContainerFailed(f"nft: {said}", hint=_NEEDS)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from veil.child import environment
+from veil import subprocesses
 
 IDS = 1 << 20
 """How many users and groups there are inside, from 0 on. Files that an image gives to a higher one have no owner there."""
@@ -28,7 +28,7 @@ def process_inside(*more: str) -> Iterator[int]:
     """
     command = ["unshare", "--user", *more, "cat"]
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, env=environment(), stdin=pipe, stdout=pipe, stderr=pipe) as process:
+    with subprocesses.start_blocking(command, stdin=pipe, stdout=pipe, stderr=pipe) as process:
         assert process.stdin is not None
         assert process.stdout is not None
         assert process.stderr is not None

@@ -20,6 +20,7 @@ import msgspec
 from msgspec import structs
 
 from veil import memory
+from veil.durable import ORDINARY_MODE, replacing
 from veil.identity import Identity
 from veil.log_format import Lines
 from veil.services.carrier.callbacks import WaitingConnections
@@ -90,9 +91,8 @@ class GatewayView:
         }
         report, (last, written_s) = GatewayReport(asked={**self._asked}), self._reported
         if report != last or abs(self._now_s() - written_s) >= TOUCH_S:
-            new = self._directory / f".{REPORT}.new"
-            new.write_bytes(msgspec.json.encode(report))
-            new.replace(self._directory / REPORT)
+            with replacing(self._directory / REPORT, mode=ORDINARY_MODE) as file:
+                file.write(msgspec.json.encode(report))
             self._reported = report, self._now_s()
 
     def _silent_s(self) -> float:

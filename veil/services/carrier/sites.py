@@ -17,6 +17,7 @@ import socket
 from collections.abc import Callable
 from pathlib import Path
 
+from veil import subprocesses
 from veil.child import environment
 from veil.errors import ContainerFailed
 from veil.log_files import trim
@@ -157,18 +158,11 @@ class Sites:
 async def _check(program: str, configuration: Path) -> None:
     """Raises ContainerFailed with the first thing that haproxy complains of."""
     command = [program, "-c", "-f", str(configuration)]
-    process = await asyncio.create_subprocess_exec(
-        *command, env=environment(), stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
-    )
+    process = await subprocesses.start(*command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT)
     try:
-        async with asyncio.timeout(CHECK_S):
-            said, _ = await process.communicate()
+        said, _ = await subprocesses.finish(process, deadline_s=CHECK_S)
     except TimeoutError as error:
         raise ContainerFailed("haproxy does not answer", hint="check that `haproxy -v` works") from error
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
     if process.returncode:
         lines = [line for line in said.decode(errors="replace").splitlines() if "[ALERT]" in line]
         raise ContainerFailed(f"haproxy refuses its configuration: {(lines or ['it does not say why'])[0]}")
@@ -184,7 +178,7 @@ def _bound(sockets: Path, name: str) -> socket.socket:
             os.unlink(f"{short}.new")
         made.bind(f"{short}.new")
         os.chmod(f"{short}.new", 0o666)  # noqa: S103
-        os.rename(f"{short}.new", short)
+        os.rename(f"{short}.new", short)  # noqa: TID251 - a socket
     except OSError:
         made.close()
         raise

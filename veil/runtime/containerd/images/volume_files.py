@@ -1,13 +1,12 @@
 """Fills new volumes with the files that an image has at their place, as Docker's named volumes are. Blocks."""
 
 import shutil
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from veil.child import environment
+from veil import subprocesses
 from veil.errors import ContainerFailed
 from veil.runtime.containerd.images.snapshots import least_free_bytes
 from veil.runtime.machine.disk_use import remove_tree, tree_bytes
@@ -54,7 +53,7 @@ def _copy(found: Path, volume: Mount) -> None:
     remove_tree(new)
     new.mkdir(mode=0o700)
     command = ["cp", "--archive", "--", f"{found}/.", str(new)]
-    done = subprocess.run(command, env=environment(), capture_output=True, text=True, errors="replace", check=False)
+    done = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode:
         raise ContainerFailed(f"the image's files at {volume.destination} are not copied: {done.stderr.strip()[-200:]}")
     new.rename(_copied(volume))

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from veil.child import environment
+from veil import subprocesses
 from veil.runtime.machine.programs import search_path
 
 log = logging.getLogger(__name__)
@@ -40,7 +40,7 @@ def _run_parser() -> str:
         return "the package apparmor is not installed"
     try:
         command = [parser, "--replace", "--skip-cache", str(SOURCE)]
-        done = subprocess.run(command, env=environment(), capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
+        done = subprocesses.run(command, capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return str(error)
     return f"exit code {done.returncode}: {done.stderr.strip()}" if done.returncode else ""
