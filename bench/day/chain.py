@@ -10,7 +10,7 @@ from veil.placement.ports import Asker
 from veil.store.rows import LogRow, NodeRow, NodeRows, ObjectRow
 from veil.store.terms import term_of
 from veil.types import Address, Clock, Digest, ObjectId, PeerId, Term
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import sha256
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import Envelope
@@ -18,7 +18,7 @@ from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy
 
 POLICY = ClusterPolicy(
     terms="hours",
-    least_version=features.FIRST_HAND.since,
+    least_version=compatibility.FIRST_HAND.since,
     finality="latest",
     decisions_per_candidate=DECISIONS_PER_CANDIDATE_MAX,
     replicas_per_hour=0,

@@ -42,8 +42,8 @@ from tests.upgrade.user import (
     wait_for,
     workload,
 )
-from veil.wire import features
-from veil.wire.features import release_of, version_text
+from veil.wire import compatibility
+from veil.wire.compatibility import release_of, version_text
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
@@ -184,7 +184,9 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
     for one in both:
         one["metadata"]["labels"] = labels
     began_with = new.get("clusterpolicy", "cluster")["spec"].get("leastVersion", "")
-    if not features.EXTENSIBLE_FORMS.is_in(release_of(began_with)):  # clusters of 0.4.0 and later have that form from their start
+    if not compatibility.EXTENSIBLE_FORMS.is_in(
+        release_of(began_with)
+    ):  # clusters of 0.4.0 and later have that form from their start
         refused = apply(new, both[0], check=False)
         assert (refused.returncode, "--least-version 0.4.0" in refused.stderr) == (1, True), refused.stderr
     there, templates = running(new.directory), template_generations(new)
@@ -192,7 +194,7 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
         "policy",
         "set",
         "--least-version",
-        version_text(max(release_of(began_with), features.EXTENSIBLE_FORMS.since)),
+        version_text(max(release_of(began_with), compatibility.EXTENSIBLE_FORMS.since)),
         "--keystore",
         str(new.directory / "admin.key"),
         *node_dir(new, "node-1"),

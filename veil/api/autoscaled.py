@@ -8,8 +8,8 @@ from veil.manifest.values.selectors import dig
 from veil.manifest.withheld import withheld_from
 from veil.store.objects import ObjectStore
 from veil.types import Obj
-from veil.wire import features
-from veil.wire.features import release_of
+from veil.wire import compatibility
+from veil.wire.compatibility import release_of
 
 
 def with_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
@@ -42,9 +42,9 @@ def warn_of_homes(namespace: str, store: ObjectStore) -> None:
     homes = dig(store.find("Namespace", "", namespace), ["spec", "homePeers"]) or ()
     versions = {dig(node, ["status", "peerID"]): dig(node, ["status", "version"]) for node in store.list("Node")}
     if homes and _are_older(versions.get(home) for home in homes):
-        least = features.AUTOSCALERS.version
+        least = compatibility.AUTOSCALERS.version
         remark(f"nothing is scaled yet: update one of the home nodes of namespace {namespace} to {least} or later")
 
 
 def _are_older(versions: Iterable[str | None]) -> bool:
-    return all(version and not features.AUTOSCALERS.is_in(release_of(version)) for version in versions)
+    return all(version and not compatibility.AUTOSCALERS.is_in(release_of(version)) for version in versions)

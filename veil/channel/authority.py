@@ -15,7 +15,7 @@ from veil.store.rows import MEMBER_STATUSES
 from veil.store.tables import NAMESPACES, NODES, OBJECTS, POLICY, RIGHTS, ROLES
 from veil.store.writer import namespace_from, node_from, object_from
 from veil.types import Address, ObjectId, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.objects import KINDS
 from veil.wire.policy import least_version_in
 
@@ -56,7 +56,7 @@ class Authority:
         """Returns its organisation, once all members count those: older ones would accept other majorities."""
         organisation = self._past.organisation_of(operator)
         policy = self._past.read(POLICY, 1) if organisation != operator else None
-        return organisation if policy is not None and features.ORGANISATIONS.is_in(least_version_in(policy[1])) else operator
+        return organisation if policy is not None and compatibility.ORGANISATIONS.is_in(least_version_in(policy[1])) else operator
 
     def may_write(self, namespace: bytes, account: Address, kinds: Collection[int]) -> bool:
         """As the registry would decide."""

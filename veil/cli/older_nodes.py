@@ -17,11 +17,11 @@ def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
     rest, paths = without_wishes(obj)
     if not paths:
         return obj
-    from veil.wire import features
-    from veil.wire.features import release_of
+    from veil.wire import compatibility
+    from veil.wire.compatibility import release_of
 
-    version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], features.PLACEMENT_RULES.version
-    if features.PLACEMENT_RULES.is_in(release_of(version)):
+    version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], compatibility.PLACEMENT_RULES.version
+    if compatibility.PLACEMENT_RULES.is_in(release_of(version)):
         return obj
     remedy = f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated"
     for path in paths:

@@ -17,7 +17,7 @@ from veil.mesh.ports import Member, Mesh, PeerState
 from veil.mesh.swim.roster import accusers_for_death
 from veil.store.projection import Projection
 from veil.types import Clock, Obj, PeerId
-from veil.wire.features import Feature
+from veil.wire.compatibility import ReleaseFeature
 from veil.wire.objects import KINDS, object_id
 from veil.wire.presence import knows
 
@@ -48,11 +48,11 @@ class ActingHome:
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
         """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
 
-    def of(self, namespace: bytes, needs: Feature | None = None) -> PeerId | None:
+    def of(self, namespace: bytes, needs: ReleaseFeature | None = None) -> PeerId | None:
         """Returns the home node that acts now; None while none is alive that has the feature ``needs``."""
         return self.among(self._projection.namespace(namespace).homes, needs)
 
-    def among(self, homes: Iterable[PeerId], needs: Feature | None = None) -> PeerId | None:
+    def among(self, homes: Iterable[PeerId], needs: ReleaseFeature | None = None) -> PeerId | None:
         """Returns the node that acts where only ``homes`` can, such as those that hold a key.
 
         This node is able to do what it asks about, and so is a member that has said nothing yet.
@@ -73,7 +73,7 @@ class ActingHome:
         seen, peer = self._seen.get(namespace), self.of(namespace)
         return seen.since_s if seen is not None and peer is not None and seen.peer == peer else None
 
-    def acts(self, name: str, needs: Feature | None = None) -> bool:
+    def acts(self, name: str, needs: ReleaseFeature | None = None) -> bool:
         """True if this node acts now for the namespace that is called ``name``."""
         return self.of(object_id(name, "")[:16], needs) == self._mesh.peer_id
 

@@ -75,7 +75,7 @@ def selects_node(placement: Obj, labels: Mapping[str, str]) -> bool:
 
 
 def rules_in(spec: Obj) -> list[str]:
-    """Returns the names of the fields of ``spec`` that need :data:`veil.wire.features.PLACEMENT_RULES`."""
+    """Returns the names of the fields of ``spec`` that need :data:`veil.wire.compatibility.PLACEMENT_RULES`."""
     placement = spec.get("placement", {})
     return [
         *(name for name in ("together", "trial") if spec.get(name)),

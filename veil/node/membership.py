@@ -21,10 +21,10 @@ from veil.store.journal import Journal
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import Address, ClusterId, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import Message, decode, encode
 from veil.wire.datasets import DatasetOffer
-from veil.wire.forms import RAISE_LEAST_VERSION
+from veil.wire.forms import least_version_hint
 from veil.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
 from veil.wire.offers import NodeOffers
 from veil.wire.policy import least_version_in, reads_extensible
@@ -166,14 +166,14 @@ class Membership:
         """Returns ``info`` in the form that the cluster reads. Raises ConfigInvalid, with the remedy in its message."""
         policy = self._projection.policy()
         extensible = reads_extensible(policy)
-        if not features.PLACEMENT_RULES.is_in(least_version_in(policy)):
+        if not compatibility.PLACEMENT_RULES.is_in(least_version_in(policy)):
             info = without_datasets(without_architecture(info))
         try:
             return node_info_form(info, extensible=extensible)
         except LimitExceeded as error:
             less = "remove some from VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES"
             less += ", or datasets or their owners" if info.offers.datasets else ""
-            remedy = less if extensible else f"{less}, or {RAISE_LEAST_VERSION}"
+            remedy = less if extensible else f"{less}, or {least_version_hint()}"
             raise ConfigInvalid(f"this node cannot publish its addresses: {error.message}: {remedy}") from error
 
     def _info(self, last_sequence: int) -> NodeInfo:

@@ -14,8 +14,8 @@ from veil.store.projection import Projection
 from veil.store.rows import Announced, LogRow, NodeRows, ObjectRow
 from veil.store.weakening import limits_in
 from veil.types import ObjectId, PeerId, Term
-from veil.wire import features
-from veil.wire.features import release_of, version_text
+from veil.wire import compatibility
+from veil.wire.compatibility import release_of, version_text
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import KINDS, Envelope
 from veil.wire.policy import ClusterPolicy, least_version_in, read_policy
@@ -103,7 +103,7 @@ class NodeView:
         accounts = self.access.confirmed_owners(object_id[:16])
         waiting = {row.key.decode() for row in self._projection.notices() if row.what is Announced.ASK_FREELY}
         free = not (accounts - waiting).isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
-        counted = accounts if features.ORGANISATIONS.is_in(self.policy().least_version) else ()
+        counted = accounts if compatibility.ORGANISATIONS.is_in(self.policy().least_version) else ()
         return Asker(accounts, free=free, organisations=frozenset(map(self._projection.organisation_of, counted)))
 
     def names(self, workload: ObjectId) -> tuple[str, str]:

@@ -13,7 +13,7 @@ from veil.objects.canonical import Admitted
 from veil.objects.contents import fetch_annex
 from veil.store.projection import Projection
 from veil.types import Obj, PeerId, Random
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.claims import sealed_size
 from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
@@ -51,14 +51,14 @@ class Enveloping:
         metadata = {"name": parts.name, "namespace": parts.namespace, "labels": parts.labels}
         obj = {"kind": parts.kind, "metadata": metadata, "spec": wanted.spec}
         if organisations.named_in(obj) and not organisations.named_in(live):
-            self._require(features.NAMED_ORGANISATIONS, organisations.FIELD)
+            self._require(compatibility.NAMED_ORGANISATIONS, organisations.FIELD)
         if gained := rules_gained(obj, live):
-            self._require(features.PLACEMENT_RULES, " and ".join(gained))
+            self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
         require_room_for_rules(obj)
         if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)
 
-    def _require(self, feature: features.Feature, fields: str) -> None:
+    def _require(self, feature: compatibility.ReleaseFeature, fields: str) -> None:
         if not feature.is_in(least_version_in(self._projection.policy())):
             since = feature.version
             raise ManifestInvalid(

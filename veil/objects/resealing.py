@@ -19,7 +19,7 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Obj, ObjectId, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.objects import KINDS
 
 log = logging.getLogger(__name__)
@@ -100,7 +100,7 @@ class Resealing:
             self._readable[row.object_id] = (sealed, homes)
             return
         live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
-        needs = features.AUTOSCALERS if envelope.kind == autoscalers.KIND else None
+        needs = compatibility.AUTOSCALERS if envelope.kind == autoscalers.KIND else None
         acting = self._acting.among((home for home in homes if home in readers), needs)
         if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

@@ -9,7 +9,7 @@ from dataclasses import astuple, dataclass
 
 from veil.store.rows import ObjectRow
 from veil.store.tables import DELETED, LIVES, Row, Tables
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import sha256
 from veil.wire.policy import least_version_in
 
@@ -46,7 +46,7 @@ def _marks_lives(tables: Tables) -> bool:
 
 def note_policy(tables: Tables, policy: bytes, block: int) -> None:
     """Has lives marked from ``block`` on, if ``policy`` allows only nodes that know them."""
-    if features.NAMESPACE_LIVES.is_in(least_version_in(policy)):
+    if compatibility.NAMESPACE_LIVES.is_in(least_version_in(policy)):
         tables.write(LIVES, (_MARKS_BEGUN, *astuple(NamespaceLife())), block=block)
 
 

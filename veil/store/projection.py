@@ -63,8 +63,8 @@ from veil.store.tables import (
 )
 from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
 from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, Term
-from veil.wire import features
-from veil.wire.features import release_of
+from veil.wire import compatibility
+from veil.wire.compatibility import release_of
 from veil.wire.objects import Annex, Envelope
 from veil.wire.policy import least_version_in
 
@@ -135,7 +135,9 @@ class Projection:
         if cluster != self.cluster:
             return "belongs to another cluster"
         policy = self._tables.read(POLICY, 1)
-        is_too_old = policy is not None and least_version_in(policy[1]) > max(release_of(version), features.LEAST_VERSION.since)
+        is_too_old = policy is not None and least_version_in(policy[1]) > max(
+            release_of(version), compatibility.LEAST_VERSION.since
+        )
         return "was written by a version that was too old for the cluster" if is_too_old else ""
 
     def _load(self) -> None:

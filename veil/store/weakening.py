@@ -8,7 +8,7 @@ from collections.abc import Callable
 from msgspec import ValidationError, convert
 
 from veil.errors import WireInvalid
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import Fields, canonical, fields_of
 from veil.wire.policy import DECISIONS_PER_CANDIDATE, SIGNERS_FIELD, ClusterPolicy
 
@@ -52,7 +52,7 @@ def limits_in(content: bytes) -> ClusterPolicy | None:
 def notice_s(in_force: bytes) -> int:
     """Returns how long a weakening waits under this policy. None waits while older nodes, which would not wait, take part."""
     limits = limits_in(in_force)
-    return limits.notice_s if limits is not None and features.NOTICES.is_in(limits.least_version) else 0
+    return limits.notice_s if limits is not None and compatibility.NOTICES.is_in(limits.least_version) else 0
 
 
 def weakened(before: bytes, after: bytes) -> list[str]:

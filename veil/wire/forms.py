@@ -11,7 +11,6 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded, WireInvalid
-from veil.wire import features
 from veil.wire.codec import ExtensibleMessage, M, decode, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
@@ -24,10 +23,16 @@ FIGURES_MAX_BYTES = 420
 _SPARE_BYTES = 320
 """Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
 
-_SINCE = features.EXTENSIBLE_FORMS.version
 
-RAISE_LEAST_VERSION = f"ask an administrator to run `veil policy set --least-version {_SINCE}` once all nodes are updated"
-"""The next step for a user whose cluster still writes the released forms."""
+def least_version_hint() -> str:
+    """Returns the next step for a user whose cluster still writes the released forms."""
+    return f"ask an administrator to run `veil policy set --least-version {_since()}` once all nodes are updated"
+
+
+def _since() -> str:
+    from veil.wire import compatibility  # `veil apply` loads it only for a refusal
+
+    return compatibility.EXTENSIBLE_FORMS.version
 
 
 class WrittenEnvelope(NamedTuple):
@@ -132,6 +137,6 @@ def for_older_nodes() -> Iterator[None]:
         yield
     except LimitExceeded as error:
         raise LimitExceeded(
-            f"{error.message} while the cluster allows nodes before {_SINCE}",
-            hint=f"ask for less (fewer or shorter labels, for example), or {RAISE_LEAST_VERSION}",
+            f"{error.message} while the cluster allows nodes before {_since()}",
+            hint=f"ask for less (fewer or shorter labels, for example), or {least_version_hint()}",
         ) from error

@@ -9,9 +9,9 @@ from msgspec import Meta, ValidationError, convert, field
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, WireInvalid
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import ExtensibleMessage, Fields, decode, encode, fields_of
-from veil.wire.features import ANY_VERSION, Release, version_text
+from veil.wire.compatibility import ANY_VERSION, Release, version_text
 from veil.wire.nodes import Profile
 from veil.wire.placement.rounds import CANDIDATES_MAX
 from veil.wire.released.policy import POLICY_FORMS
@@ -89,7 +89,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=features.FIRST_HAND.since)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=compatibility.FIRST_HAND.since)
 """The policy with which a registry begins."""
 
 
@@ -107,20 +107,20 @@ def write_policy(policy: ClusterPolicy) -> bytes:
         policy = decode(data := encode(policy), ClusterPolicy)
     except WireInvalid as error:
         raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` shows the bounds") from error
-    if policy.signers and not features.SIGNED_IMAGES.is_in(policy.least_version):
-        least = features.SIGNED_IMAGES.version
+    if policy.signers and not compatibility.SIGNED_IMAGES.is_in(policy.least_version):
+        least = compatibility.SIGNED_IMAGES.version
         raise InvalidInput(
             f"nodes before {least} do not verify signatures, and the policy would let them take part",
             hint=f"signers need `veil policy set --least-version {least}` or later: update all nodes first",
         )
-    if features.EXTENSIBLE_FORMS.is_in(policy.least_version):
+    if compatibility.EXTENSIBLE_FORMS.is_in(policy.least_version):
         return data
     for form in POLICY_FORMS:
         data = encode(form(**{name: getattr(policy, name) for name in form.__struct_fields__}))
         with suppress(WireInvalid):
             if decode(data, ClusterPolicy) == policy:
                 return data
-    least = features.EXTENSIBLE_FORMS.version
+    least = compatibility.EXTENSIBLE_FORMS.version
     raise InvalidInput(
         f"the policy has a setting that nodes before {least} cannot read", hint=f"keep --least-version at {least} or later"
     )
@@ -146,7 +146,7 @@ def least_version_in(content: bytes) -> Release:
 
 def reads_extensible(content: bytes) -> bool:
     """True if the registry's policy bytes allow no node that cannot read the extensible forms."""
-    return features.EXTENSIBLE_FORMS.is_in(least_version_in(content))
+    return compatibility.EXTENSIBLE_FORMS.is_in(least_version_in(content))
 
 
 def signers_in(content: bytes) -> tuple[TrustedSigner, ...]:

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
-from veil.wire.features import Feature, release_of
+from veil.wire.compatibility import ReleaseFeature, release_of
 from veil.wire.scalars import UInt
 
 VERSION_MAX = 64
@@ -64,7 +64,7 @@ def read_presence(metadata: bytes) -> Presence | None:
     return None
 
 
-def knows(feature: Feature, metadata: bytes) -> bool:
+def knows(feature: ReleaseFeature, metadata: bytes) -> bool:
     """True if a member says of itself that it runs a release with ``feature``."""
     presence = read_presence(metadata)
     return presence is not None and feature.is_in(release_of(presence.release))

@@ -21,7 +21,7 @@ from veil.objects.sealing import demand_of
 from veil.placement.core import Core
 from veil.placement.effects import AnnounceHolding, AskHoldings, Evaluate, FetchContent, Keep, ProbePeer, Send
 from veil.placement.ports import EpochParts, WantedReplica
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import Message, decode, encode
 from veil.wire.objects import Demand
 from veil.wire.placement.marks import MarkBoxes, MarkPart, SealedRelease
@@ -85,7 +85,7 @@ class SealedRound:
         dealt = {circuit.name for circuit in self.world.ceremony.material.circuits}
         circuits = tuple(circuit for circuit in table.key_epoch.circuits if circuit.name in dealt)
         table.view.epoch = table.key_epoch = structs.replace(table.key_epoch, circuits=circuits)
-        table.view.least = features.DRAWS.since
+        table.view.least = compatibility.DRAWS.since
         table.view.add(*question.workload.rows())
         for number in (number for number in NODES if question.telemetry[number] is None):
             table.view.node_rows[number] = node_row(number, table.peers[number], status="Cordoned")

@@ -31,9 +31,9 @@ from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.wishes import as_granted
 from veil.manifest.validation.validate import read
 from veil.types import Obj, SystemClock, SystemRandom
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.apart import Apart
-from veil.wire.features import ANY_VERSION, Release
+from veil.wire.compatibility import ANY_VERSION, Release
 from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
 from veil.wire.policy import NEW_CLUSTER, write_policy
 
@@ -76,7 +76,7 @@ async def allowing(least: Release) -> AsyncIterator[Applying]:
         yield applying
 
 
-@pytest.mark.parametrize("least", [ANY_VERSION, features.EXTENSIBLE_FORMS.since])
+@pytest.mark.parametrize("least", [ANY_VERSION, compatibility.EXTENSIBLE_FORMS.since])
 async def test_wishes_are_set_aside_until_the_least_version_is_raised(least: Release) -> None:
     pod = spread(ORGANISATION) | avoiding(term(HOST), preferred=term(REGION))
     written = manifest(pod, notes=TOGETHER)
@@ -87,7 +87,7 @@ async def test_wishes_are_set_aside_until_the_least_version_is_raised(least: Rel
         assert pod.items() <= pod_in(first.object).items()
         assert TOGETHER.items() <= first.object["metadata"]["annotations"].items()
         assert (await api.apply(written)).object["metadata"] == first.object["metadata"]
-        await api.allow(features.PLACEMENT_RULES.since)
+        await api.allow(compatibility.PLACEMENT_RULES.since)
         raised = await api.apply(written)
         assert not raised.warnings
         assert (api.envelope().apart, api.envelope().together) == ((Apart("Organisation", 1), Apart("Region", 0, True)), True)
@@ -97,7 +97,7 @@ async def test_wishes_are_set_aside_until_the_least_version_is_raised(least: Rel
 
 
 async def test_a_cronjob_sets_aside_the_wishes_of_its_runs() -> None:
-    async with allowing(features.EXTENSIBLE_FORMS.since) as api:
+    async with allowing(compatibility.EXTENSIBLE_FORMS.since) as api:
         (warning,) = (await api.apply(manifest(spread(REGION), "CronJob"))).warnings
         assert warning.startswith("spec.jobTemplate.spec.template.spec.topologySpreadConstraints[0] is ignored")
         assert "apart" not in api.world.first.store.get("CronJob", "default", "web")["spec"]["workload"]["spec"]["placement"]
@@ -115,24 +115,24 @@ async def test_a_cronjob_sets_aside_the_wishes_of_its_runs() -> None:
     ],
 )
 async def test_a_requirement_is_refused_until_the_least_version_is_raised(written: Obj) -> None:
-    async with allowing(features.EXTENSIBLE_FORMS.since) as api:
+    async with allowing(compatibility.EXTENSIBLE_FORMS.since) as api:
         with pytest.raises(ManifestInvalid) as refused:
             await api.apply(written)
         assert RAISE in refused.value.hint
-        await api.allow(features.PLACEMENT_RULES.since)
+        await api.allow(compatibility.PLACEMENT_RULES.since)
         assert (await api.apply(written)).created
 
 
 async def test_a_wish_for_which_the_envelope_has_no_room_is_set_aside() -> None:
     keys = {"topologySpreadConstraints": [term(key, maxSkew=1) for key in (ORGANISATION, REGION, HOST)]}
-    async with allowing(features.PLACEMENT_RULES.since) as api:
+    async with allowing(compatibility.PLACEMENT_RULES.since) as api:
         written = await api.apply(manifest(keys | {"nodeSelector": dict.fromkeys("abcd", "v" * 60)}))
         assert ["ENVELOPE_MAX_BYTES" in warning for warning in written.warnings] == [True] * 3
 
 
 async def test_a_workload_that_is_changed_as_a_deployment_keeps_its_placement() -> None:
     terms = [{"matchExpressions": [{"key": "a", "operator": "In", "values": ["1"]}]}]
-    async with allowing(features.PLACEMENT_RULES.since) as api:
+    async with allowing(compatibility.PLACEMENT_RULES.since) as api:
         await api.apply(workload(placement={"apart": [{"by": "Node"}, {"by": "Region", "maxSkew": 1}], "nodeAffinity": terms}))
         before = api.envelope()
         await api.apply({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 7}}, MERGE)
@@ -140,7 +140,7 @@ async def test_a_workload_that_is_changed_as_a_deployment_keeps_its_placement() 
 
 
 async def test_what_has_no_effect_gets_a_warning_although_nothing_is_written() -> None:
-    async with allowing(features.PLACEMENT_RULES.since) as api:
+    async with allowing(compatibility.PLACEMENT_RULES.since) as api:
         await api.apply(manifest({}))
         assert "topologyKey must be" in (await api.apply(manifest(spread("zone")))).warnings[0]
         inside = manifest({})
@@ -148,7 +148,7 @@ async def test_what_has_no_effect_gets_a_warning_although_nothing_is_written() -
         assert "belongs in the metadata of the object itself" in (await api.apply(inside)).warnings[0]
 
 
-@pytest.mark.parametrize("least", [features.EXTENSIBLE_FORMS.since, features.PLACEMENT_RULES.since])
+@pytest.mark.parametrize("least", [compatibility.EXTENSIBLE_FORMS.since, compatibility.PLACEMENT_RULES.since])
 async def test_what_git_describes_is_what_the_cluster_has_granted(least: Release) -> None:
     (obj,) = read(json.dumps(manifest(spread(REGION), notes=TOGETHER)))
     async with allowing(least) as api:

@@ -16,7 +16,7 @@ from veil.channel.home import Reasons
 from veil.channel.signatures import ChannelSignatures
 from veil.mesh.ports import PeerState
 from veil.types import Address, Generation, ObjectId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.channel import Attested, Update
 from veil.wire.codec import digest, encode
 from veil.wire.nodes import prove_possession
@@ -82,7 +82,7 @@ async def test_an_organisation_has_one_seat_whichever_accounts_operate_its_nodes
     await hand_over(second, first.chain, LocalSigner.generate().address)
     await world.settle()
     before = writer.projection.cursor().block
-    policy = changed(read_policy(writer.projection.policy()), {"least_version": features.EXTENSIBLE_FORMS.since})
+    policy = changed(read_policy(writer.projection.policy()), {"least_version": compatibility.EXTENSIBLE_FORMS.since})
     await first.chain.set_policy(encode(policy))
     await world.settle()
     seats = Authority(writer.projection, writer.projection.cursor().block).seats(HALF)

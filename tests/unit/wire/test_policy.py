@@ -5,7 +5,7 @@ import pytest
 
 from veil.errors import InvalidInput, WireInvalid
 from veil.wire.codec import canonical, encode
-from veil.wire.features import release_of
+from veil.wire.compatibility import release_of
 from veil.wire.nodes import NodeInfo
 from veil.wire.policy import (
     NEW_CLUSTER,

@@ -21,9 +21,9 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
     """
-    from veil.wire import features
+    from veil.wire import compatibility
 
-    sealed_marks.check_all_run(features.JOINT_EPOCHS, "an epoch of several dealers", directory, members, otherwise=otherwise)
+    sealed_marks.check_all_run(compatibility.JOINT_EPOCHS, "an epoch of several dealers", directory, members, otherwise=otherwise)
 
 
 def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *, otherwise: str = "") -> None:

@@ -18,13 +18,13 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
     name = "version"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, ...]:
-        from veil.wire import features
-        from veil.wire.features import ANY_VERSION, release_of, version_text
+        from veil.wire import compatibility
+        from veil.wire.compatibility import ANY_VERSION, release_of, version_text
 
         if value == "none":
             return ANY_VERSION
-        if version_text(wanted := release_of(value)) != value or not features.LEAST_VERSION.is_in(wanted):
-            first = features.LEAST_VERSION.version
+        if version_text(wanted := release_of(value)) != value or not compatibility.LEAST_VERSION.is_in(wanted):
+            first = compatibility.LEAST_VERSION.version
             self.fail(f"{value!r} is not a version from {first} on: older releases do not support a least version", param, ctx)
         if wanted > release_of(__version__):
             self.fail(f"{value} is later than this Veil, {__version__}, which does not know its rules", param, ctx)
@@ -33,7 +33,7 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
 
 def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
     """Members that are older than ``least`` or have not said what they run, each with what is known."""
-    from veil.wire.features import release_of
+    from veil.wire.compatibility import release_of
 
     found = []
     for node in nodes:
@@ -46,16 +46,16 @@ def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
 
 def lowering_warnings(before: tuple[int, ...], wanted: tuple[int, ...]) -> list[str]:
     """Returns what stops working when the least version goes from ``before`` to ``wanted``."""
-    from veil.wire import features
+    from veil.wire import compatibility
 
     warnings = []
-    if features.EXTENSIBLE_FORMS.is_in(before) and not features.EXTENSIBLE_FORMS.is_in(wanted):
+    if compatibility.EXTENSIBLE_FORMS.is_in(before) and not compatibility.EXTENSIBLE_FORMS.is_in(wanted):
         warnings.append(
-            f"nodes before {features.EXTENSIBLE_FORMS.version} cannot read the objects and nodes that were written meanwhile"
+            f"nodes before {compatibility.EXTENSIBLE_FORMS.version} cannot read the objects and nodes that were written meanwhile"
         )
-    if features.PLACEMENT_RULES.is_in(before) and not features.PLACEMENT_RULES.is_in(wanted):
+    if compatibility.PLACEMENT_RULES.is_in(before) and not compatibility.PLACEMENT_RULES.is_in(wanted):
         warnings.append(
-            f"nodes before {features.PLACEMENT_RULES.version} cannot read workloads with together, apart, nodeAffinity "
+            f"nodes before {compatibility.PLACEMENT_RULES.version} cannot read workloads with together, apart, nodeAffinity "
             "or a dataset. All nodes stop publishing their architecture and datasets, so replicas that need these find no node"
         )
     return warnings

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from veil.cli.registry.least_version import nodes_known_to, older_members
 from veil.types import Obj, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 
 if TYPE_CHECKING:
     from veil.store.rows import NodeRow
@@ -20,7 +20,7 @@ OR_FORCE = "or give --force: older nodes then take no part in placement"
 
 
 def too_old(
-    members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: features.Release = features.SEALED_MARKS.since
+    members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: compatibility.Release = compatibility.SEALED_MARKS.since
 ) -> list[str]:
     """Names the registry's ``members`` that run a release before ``since``, or may.
 
@@ -42,7 +42,7 @@ def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
     """
-    check_all_run(features.SEALED_MARKS, "an epoch that seals its marks", directory, members, otherwise=otherwise)
+    check_all_run(compatibility.SEALED_MARKS, "an epoch that seals its marks", directory, members, otherwise=otherwise)
 
 
 def check_committee_has_circuits(
@@ -51,11 +51,13 @@ def check_committee_has_circuits(
     """Raises as :func:`check_all_open_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
     if seated := {peer: row for peer, row in members.items() if peer in committee}:
         what, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
-        check_all_run(features.OWN_CIRCUITS, what, directory, seated, otherwise=otherwise, where="every member of its committee")
+        check_all_run(
+            compatibility.OWN_CIRCUITS, what, directory, seated, otherwise=otherwise, where="every member of its committee"
+        )
 
 
 def check_all_run(
-    feature: features.Feature,
+    feature: compatibility.ReleaseFeature,
     what: str,
     directory: Path,
     members: Mapping[PeerId, "NodeRow"],

@@ -26,7 +26,7 @@ from veil.objects.writer import ChainWriter
 from veil.pods.namespace import KubernetesNamespace
 from veil.store.deleted_claims import deleted_claims
 from veil.types import Obj, ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.claims import ClaimAddress
 from veil.wire.objects import KINDS, object_id
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP
@@ -78,7 +78,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
 
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
-    store, acts = state.store, partial(state.acting.acts, needs=features.BACKUPS)
+    store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
     errands = Errands(store, state.mesh, base.random, access_of=access_of, here=jobs.serve, name_of=state.viewpoint.name_of)
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
     held = partial(_held, state)

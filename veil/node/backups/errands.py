@@ -18,9 +18,9 @@ from veil.mesh.ports import Mesh
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
-from veil.wire.features import release_of
+from veil.wire.compatibility import release_of
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.wire.presence import knows, read_presence
 
@@ -122,7 +122,7 @@ class Errands:
     def can_stop(self, place: str) -> bool:
         """True if the node at ``place`` is known to serve the protocol in which a restore can be stopped."""
         member = member_at(self._mesh, place)
-        return member is not None and (member.peer == self._mesh.peer_id or knows(features.CLAIM_OBJECTS, member.metadata))
+        return member is not None and (member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata))
 
     def _able(self, place: str) -> PeerId:
         member = member_at(self._mesh, place)
@@ -132,9 +132,9 @@ class Errands:
         if (
             member.peer != self._mesh.peer_id
             and presence is not None
-            and not features.BACKUPS.is_in(release_of(presence.release))
+            and not compatibility.BACKUPS.is_in(release_of(presence.release))
         ):
-            since = features.BACKUPS.version
+            since = compatibility.BACKUPS.version
             raise Conflict(f"{self._name_of(member.peer)} runs a release before {since}", hint="ask its operator to update it")
         return member.peer
 

@@ -20,8 +20,8 @@ from veil.objects.claims.views import held_condition
 from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
-from veil.wire import features
-from veil.wire.features import Release
+from veil.wire import compatibility
+from veil.wire.compatibility import Release
 from veil.wire.peers.backups import BackupAnswer
 
 log = logging.getLogger(__name__)
@@ -182,8 +182,8 @@ class BackupSupervision:
         return self.report(namespace, name)
 
     async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
-        if not features.BACKUPS.is_in(self._standing.least_version()):
-            since = features.BACKUPS.version
+        if not compatibility.BACKUPS.is_in(self._standing.least_version()):
+            since = compatibility.BACKUPS.version
             raise Conflict(
                 f"the cluster allows nodes before {since}, which would start programs during a restore",
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",

@@ -20,7 +20,7 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
 from veil.wire.peers.autoscalers import (
@@ -58,13 +58,13 @@ class AutoscalerStatuses:
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
-        return self._acting_home.acts(namespace, features.AUTOSCALERS)
+        return self._acting_home.acts(namespace, compatibility.AUTOSCALERS)
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
         return self._access.homes(object_id(namespace, "")[:16])
 
     def _acting(self, namespace: str) -> PeerId | None:
-        return self._acting_home.of(object_id(namespace, "")[:16], features.AUTOSCALERS)
+        return self._acting_home.of(object_id(namespace, "")[:16], compatibility.AUTOSCALERS)
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""
@@ -90,7 +90,9 @@ class AutoscalerStatuses:
         """Returns the node that acts. That node asks the others, one of which may have acted while it was away."""
         acting = self._acting(namespace)
         able = {
-            one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE and knows(features.AUTOSCALERS, one.metadata)
+            one.peer
+            for one in self._mesh.members()
+            if one.state is PeerState.ALIVE and knows(compatibility.AUTOSCALERS, one.metadata)
         }
         others = [peer for peer in self._homes(namespace) if peer in able and peer != self._mesh.peer_id]
         return [peer for peer in others if acting in (peer, self._mesh.peer_id)]

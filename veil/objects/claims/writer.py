@@ -33,14 +33,14 @@ from veil.store.deleted_claims import HELD_S, deleted_claim, deleted_claims
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Obj
-from veil.wire import features
-from veil.wire.forms import RAISE_LEAST_VERSION
+from veil.wire import compatibility
+from veil.wire.forms import least_version_hint
 from veil.wire.objects import KINDS, object_id
 from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.presence import knows
 from veil.wire.steering import APART, Places, place_of
 
-_SINCE = features.CLAIM_OBJECTS.version
+_SINCE = compatibility.CLAIM_OBJECTS.version
 
 
 class ClaimWriter:
@@ -148,19 +148,21 @@ class ClaimWriter:
     def obstacle(self, namespace: str) -> str:
         """Returns what has to happen before the namespace's StatefulSets can go by their claims; empty if they can."""
         if not reads_extensible(self._projection.policy()):
-            return RAISE_LEAST_VERSION
+            return least_version_hint()
         where = object_id(namespace, "")[:16]
         return (
             ""
-            if self._acting.of(where) == self._acting.of(where, features.CLAIM_OBJECTS)
+            if self._acting.of(where) == self._acting.of(where, compatibility.CLAIM_OBJECTS)
             else f"update its home nodes to {_SINCE}"
         )
 
     def finds_claims(self, place: str) -> bool:
         """True if the node at ``place`` is known to mount the directories that claims name."""
         member = member_at(self._mesh, place)
-        has_said_so = member is not None and (member.peer == self._mesh.peer_id or knows(features.CLAIM_OBJECTS, member.metadata))
-        return has_said_so or features.CLAIM_OBJECTS.is_in(least_version_in(self._projection.policy()))
+        has_said_so = member is not None and (
+            member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata)
+        )
+        return has_said_so or compatibility.CLAIM_OBJECTS.is_in(least_version_in(self._projection.policy()))
 
     # deleting
 

@@ -30,7 +30,7 @@ from veil.placement.rules.mark_counts import marks_max
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
 
 
@@ -141,7 +141,7 @@ def coordinator_is_ranked(case: Case) -> Objection | None:
 def coordinator_has_its_turn(case: Case) -> Objection | None:
     """Objects to a stand-in while a rank above it answers, and to a term that has not begun or is long over."""
     local, term = case.local, Term(case.open.term)
-    if not features.FIRST_HAND.is_in(local.view.policy().least_version):
+    if not compatibility.FIRST_HAND.is_in(local.view.policy().least_version):
         return None
     if not local.serves_term(term):
         return Objection(reasons.NOT_COORDINATOR, "the round belongs to another term", wait=term > local.ranking.term())
@@ -268,7 +268,7 @@ def company_answers(case: Case) -> Objection | None:
     """Objects if so many strangers that are not gone have committed nothing that the round asks a few alone."""
     local = case.local
     alive = [peer for peer in map(PeerId, case.open.candidates) if peer in case.commits or not local.is_gone(peer)]
-    if len(alive) == len(case.commits) or not features.FIRST_HAND.is_in(local.view.policy().least_version):
+    if len(alive) == len(case.commits) or not compatibility.FIRST_HAND.is_in(local.view.policy().least_version):
         return None
     if most_answer(local.view, ObjectId(case.open.object_id), alive, case.commits):
         return None

@@ -17,7 +17,7 @@ from veil.placement.rules.eligibility import Anchored, anchored, eligible
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.ranking import shard_of
 from veil.types import ClusterId, Digest, Figures, ObjectId, PeerId, RoundId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import canonical, encode, sha256
 from veil.wire.objects import Envelope, object_id
 from veil.wire.placement.next_run import LABEL_NEXT_RUN
@@ -35,7 +35,7 @@ SMALL = Figures(cpu_milli=1000, memory_bytes=2 << 30, disk_bytes=4 << 30, gpu_co
 def are_allowed(view: ClusterView) -> bool:
     """True if all nodes know takeovers. With a state channel a decision is faster, because its leaf waits for no block."""
     policy = view.policy()
-    return features.TAKEOVERS.is_in(policy.least_version) and not policy.has_channel
+    return compatibility.TAKEOVERS.is_in(policy.least_version) and not policy.has_channel
 
 
 def can_take_over(envelope: Envelope) -> bool:

@@ -19,7 +19,7 @@ from veil.placement.rules.company import relatives_of, strangers_of
 from veil.placement.rules.eligibility import Anchored
 from veil.store.terms import TERM_S
 from veil.types import Digest, PeerId, Term
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.nodes import KeyEpoch, Profile
 from veil.wire.placement.rounds import DrawnOpen, Open
 from veil.wire.steering import is_at
@@ -35,7 +35,7 @@ LOT_BYTES = 32
 
 def are_due(view: ClusterView) -> bool:
     """True if rounds have to be opened with a :class:`veil.wire.placement.rounds.DrawnOpen`, by the cluster's policy."""
-    return features.DRAWS.is_in(view.policy().least_version)
+    return compatibility.DRAWS.is_in(view.policy().least_version)
 
 
 def has_due_form(view: ClusterView, opened: Open) -> bool:
@@ -53,7 +53,7 @@ def places_max(epoch: KeyEpoch, profile: Profile) -> int:
 
 def are_sliced(view: ClusterView) -> bool:
     """True if successive draws ask every node, by the cluster's policy."""
-    return features.SLICED_DRAWS.is_in(view.policy().least_version)
+    return compatibility.SLICED_DRAWS.is_in(view.policy().least_version)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,7 +10,7 @@ from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Generation, ObjectId, PeerId, ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 
 CHANGE_LEASES = 10
 """For how many leases after a workload has changed its coordinator chooses which replicas stay."""
@@ -38,7 +38,7 @@ class Dismissals:
     def is_founded_unguarded(self, key: ReplicaKey, peer: PeerId) -> bool:
         """True if a replica that another node may hold too is to stop. A stand-in's word alone does not end it."""
         found = anchored(self.local.view, key.object_id)
-        if found is None or not _wants(found, key) or not features.FIRST_HAND.is_in(self.local.view.policy().least_version):
+        if found is None or not _wants(found, key) or not compatibility.FIRST_HAND.is_in(self.local.view.policy().least_version):
             return True
         return self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()) or self._is_seconded(key, peer)
 

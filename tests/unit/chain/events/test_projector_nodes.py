@@ -35,7 +35,7 @@ from veil.store.rows import ImagesRow, NamespaceRow
 from veil.store.terms import TERM_BLOCKS
 from veil.types import Address, Digest, Generation, Shard
 from veil.wire.codec import encode
-from veil.wire.features import Release
+from veil.wire.compatibility import Release
 from veil.wire.nodes import NodeInfo, labels_digest, prove_possession
 from veil.wire.objects import object_id
 from veil.wire.offers import HOSTNAME_LABEL

@@ -6,7 +6,7 @@ import pytest
 from veil import __version__
 from veil.cli.registry.least_version import LeastVersion, lowering_warnings, older_members
 from veil.types import Obj
-from veil.wire.features import release_of
+from veil.wire.compatibility import release_of
 
 
 def node(name: str, version: str = "", phase: str = "Active") -> Obj:

@@ -28,7 +28,7 @@ from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import encode
 from veil.wire.peers.backups import BACKUP, BackupAnswer, BackupOrder, ListedCopy
@@ -58,7 +58,7 @@ class BackupHome:
         self.replaced: set[bytes] = set()
         """The restores that have replaced the data, which they do in the last half of their time."""
         self.replaces_when_stopped = False
-        self.least_version = features.BACKUPS.since
+        self.least_version = compatibility.BACKUPS.since
         self.faults: dict[str, VeilError] = {}
         """What jobs raise, by their action."""
         self.notes: tuple[str, ...] = ()
@@ -138,7 +138,7 @@ class BackupHome:
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float) -> bytes:
         if peer in self.dead:
             raise MeshUnavailable("no route")
-        assert (protocol == BACKUP) is knows(features.CLAIM_OBJECTS, self.presence)
+        assert (protocol == BACKUP) is knows(compatibility.CLAIM_OBJECTS, self.presence)
         return await (self._jobs[peer].serve if protocol == BACKUP else self._jobs[peer].serve_old)(HOME, payload)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:

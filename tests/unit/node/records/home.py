@@ -30,10 +30,10 @@ from veil.objects.reader import ChainReader
 from veil.rollout.instance import desired_of
 from veil.store.journal import Binding
 from veil.types import Generation, Obj, SystemRandom
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.claims import home_name, opened_size
 from veil.wire.codec import encode
-from veil.wire.features import Release
+from veil.wire.compatibility import Release
 from veil.wire.objects import Body, Resources, object_id
 from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.presence import Presence
@@ -201,7 +201,7 @@ class Home:
 
 
 @asynccontextmanager
-async def a_home(least: Release = features.PLACEMENT_RULES.since) -> AsyncIterator[Home]:
+async def a_home(least: Release = compatibility.PLACEMENT_RULES.since) -> AsyncIterator[Home]:
     """All three nodes run this release."""
     async with cluster() as world:
         home = Home(world)

@@ -11,8 +11,8 @@ from veil.manifest.claims import STARTS_EMPTY, own_address
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import goes_by_claims
 from veil.types import Obj
-from veil.wire import features
-from veil.wire.features import ANY_VERSION
+from veil.wire import compatibility
+from veil.wire.compatibility import ANY_VERSION
 from veil.wire.steering import APART
 
 pytestmark = pytest.mark.looptime
@@ -127,7 +127,7 @@ async def test_a_cluster_that_allows_nodes_before_0_4_keeps_the_data_and_names_t
         with pytest.raises(Conflict) as refused:
             await home.apply(statefulset())
         assert "--least-version 0.4.0" in refused.value.hint
-        await home.allow(features.PLACEMENT_RULES.since)
+        await home.allow(compatibility.PLACEMENT_RULES.since)
         await home.apply(statefulset())
         assert before is not None
         assert await home.start("db") == before

@@ -19,8 +19,8 @@ from veil.node.instances.claims import kept_data
 from veil.objects.canonical import Admitted
 from veil.store.deleted_claims import HELD_S, held_claim
 from veil.types import Address, Obj
-from veil.wire import features
-from veil.wire.features import Release
+from veil.wire import compatibility
+from veil.wire.compatibility import Release
 from veil.wire.objects import KINDS, object_id
 
 pytestmark = pytest.mark.looptime
@@ -215,7 +215,7 @@ async def test_after_seven_days_the_node_removes_the_data_and_nothing_waits(home
     assert await home.start("db") not in (None, [before])
 
 
-@pytest.mark.parametrize("least", [features.PLACEMENT_RULES.since, features.FIRST_HAND.since])
+@pytest.mark.parametrize("least", [compatibility.PLACEMENT_RULES.since, compatibility.FIRST_HAND.since])
 async def test_a_namespace_takes_the_claims_that_veil_made_along_and_its_owner_can_have_them_back(
     home: Home, least: Release
 ) -> None:

@@ -20,7 +20,7 @@ from veil.placement.winner.lives import EnteredLives
 from veil.store.journal import Binding
 from veil.store.rows import ObjectRow
 from veil.types import Address, Digest, Generation, LogOptions
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.objects import KINDS, object_id, read_envelope
 
 pytestmark = pytest.mark.looptime
@@ -71,15 +71,15 @@ def shows_template(home: Home) -> bool:
 @pytest.mark.parametrize("history", ["first life", "later life", "later life before the update", "version lowered again"])
 async def test_the_home_node_opens_no_part_for_the_next_owner(history: str) -> None:
     async with a_home(
-        features.PLACEMENT_RULES.since if history == "later life before the update" else features.NAMESPACE_LIVES.since
+        compatibility.PLACEMENT_RULES.since if history == "later life before the update" else compatibility.NAMESPACE_LIVES.since
     ) as home:
         if history.startswith("later life"):
             await used_and_deleted(home, "earlier")
             await created_again(home)
-            await home.allow(features.NAMESPACE_LIVES.since)
+            await home.allow(compatibility.NAMESPACE_LIVES.since)
         left = await used_and_deleted(home)
         if history == "version lowered again":
-            await home.allow(features.PLACEMENT_RULES.since)
+            await home.allow(compatibility.PLACEMENT_RULES.since)
         await taken(home, left)
         assert not shows_template(home)
         envelope = read_envelope(next(row.envelope for row in left.rows if row.kind == KINDS["Workload"]))
@@ -89,7 +89,7 @@ async def test_the_home_node_opens_no_part_for_the_next_owner(history: str) -> N
 
 
 async def test_a_home_node_that_missed_the_deletion_shows_the_next_owner_nothing_from_its_store() -> None:
-    async with a_home(features.NAMESPACE_LIVES.since) as home:
+    async with a_home(compatibility.NAMESPACE_LIVES.since) as home:
         await home.apply(deployment("web"))
         rows = sorted(home.node.projection.objects(), key=lambda row: row.kind)
         for row in reversed(rows):
@@ -100,7 +100,7 @@ async def test_a_home_node_that_missed_the_deletion_shows_the_next_owner_nothing
 
 
 async def test_the_next_owner_mounts_no_held_data_and_enters_no_replica_that_is_left() -> None:
-    async with a_home(features.NAMESPACE_LIVES.since) as home:
+    async with a_home(compatibility.NAMESPACE_LIVES.since) as home:
         left = await used_and_deleted(home)
         await taken(home, left)
         there = home.world.nodes[1].projection
@@ -125,12 +125,12 @@ async def test_the_next_owner_mounts_no_held_data_and_enters_no_replica_that_is_
 
 
 async def test_a_later_life_from_before_the_update_keeps_its_parts_and_its_data() -> None:
-    async with a_home(features.PLACEMENT_RULES.since) as home:
+    async with a_home(compatibility.PLACEMENT_RULES.since) as home:
         await used_and_deleted(home)
         await created_again(home)
         await home.apply(claim("other"), deployment("web", "other"))
         mounts = await home.start("web")
-        await home.allow(features.NAMESPACE_LIVES.since)
+        await home.allow(compatibility.NAMESPACE_LIVES.since)
         home.store.delete("Workload", "default", "web")
         restarted = Home(home.world)
         await restarted.read()
@@ -140,7 +140,7 @@ async def test_a_later_life_from_before_the_update_keeps_its_parts_and_its_data(
 
 
 async def test_an_owner_that_creates_its_namespace_again_has_a_deleted_claim_back() -> None:
-    async with a_home(features.NAMESPACE_LIVES.since) as home:
+    async with a_home(compatibility.NAMESPACE_LIVES.since) as home:
         left = await used_and_deleted(home)
         await created_again(home)
         await home.writer.undelete("default", "files")

@@ -9,7 +9,7 @@ from veil.client.requests import MERGE
 from veil.errors import ManifestInvalid
 from veil.store.organisations import organisations_for
 from veil.types import Obj
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, ORGANISATIONS_MAX, object_id, read_envelope
@@ -49,7 +49,7 @@ def on_chain(home: Home) -> list[str]:
 
 
 async def test_an_annotation_reaches_every_node_and_is_shown_again() -> None:
-    async with a_home(features.NAMED_ORGANISATIONS.since) as home:
+    async with a_home(compatibility.NAMED_ORGANISATIONS.since) as home:
         await home.apply(web(OWN, PARTNER.lower()))
         assert on_chain(home) == [OWN, PARTNER.lower()]
         assert home.get("web", "Deployment")["metadata"]["annotations"][NOTE] == f"{OWN},{PARTNER}"
@@ -59,7 +59,7 @@ async def test_an_annotation_reaches_every_node_and_is_shown_again() -> None:
 
 
 async def test_the_list_of_a_namespace_counts_for_a_workload_that_is_there_already() -> None:
-    async with a_home(features.NAMED_ORGANISATIONS.since) as home:
+    async with a_home(compatibility.NAMED_ORGANISATIONS.since) as home:
         await home.apply(web())
         assert (await set_default(home, [PARTNER]))["spec"]["organisations"] == [PARTNER]
         assert on_chain(home) == [PARTNER.lower()]
@@ -68,7 +68,7 @@ async def test_the_list_of_a_namespace_counts_for_a_workload_that_is_there_alrea
 
 
 async def test_a_list_waits_for_the_least_version() -> None:
-    async with a_home(features.PLACEMENT_RULES.since) as home:
+    async with a_home(compatibility.PLACEMENT_RULES.since) as home:
         for write in (home.apply(web(OWN)), set_default(home, [OWN])):
             with pytest.raises(ManifestInvalid, match=r"before 0\.8\.0, which do not know organisations"):
                 await write
@@ -76,7 +76,7 @@ async def test_a_list_waits_for_the_least_version() -> None:
 
 async def test_a_list_has_accounts_and_at_most_organisations_max() -> None:
     accounts = ["0x" + f"{number:02}" * 20 for number in range(ORGANISATIONS_MAX + 1)]
-    async with a_home(features.NAMED_ORGANISATIONS.since) as home:
+    async with a_home(compatibility.NAMED_ORGANISATIONS.since) as home:
         await home.apply(web(*accounts[1:]))
         for wrong, why in ((accounts, "8"), (["acme"], "must be an Ethereum address")):
             with pytest.raises(ManifestInvalid, match=why):
@@ -96,7 +96,7 @@ async def test_a_list_has_accounts_and_at_most_organisations_max() -> None:
 async def test_the_author_is_warned(
     operators: tuple[str, ...], own: tuple[str, ...], default: list[str] | None, warning: str
 ) -> None:
-    async with a_home(features.NAMED_ORGANISATIONS.since) as home:
+    async with a_home(compatibility.NAMED_ORGANISATIONS.since) as home:
         await set_default(home, default)
         show_nodes(home, *operators)
         assert [text.partition(":")[0] for text in await home.apply(web(*own))] == ([warning] if warning else [])
@@ -104,7 +104,7 @@ async def test_the_author_is_warned(
 
 @pytest.mark.parametrize(("named", "starts"), [(OWN, True), (PARTNER, False)])
 async def test_a_claim_gets_no_node_outside_the_list_whatever_a_coordinator_reports(named: str, starts: bool) -> None:
-    async with a_home(features.NAMED_ORGANISATIONS.since) as home:
+    async with a_home(compatibility.NAMED_ORGANISATIONS.since) as home:
         there = home.world.nodes[1]
         info = NodeInfo(peer=there.identity.peer_id, sequence=1, name="n1", addresses=())
         await there.chain.publish_node_info(there.identity.peer_id, encode(sign(there.identity, there.chain.cluster, info)))

@@ -13,7 +13,7 @@ from veil.placement.rules.policies import Traits
 from veil.store.journal.asked import FIRST_HOURS, SAVED_HOURS, QuestionCounts
 from veil.store.journal.schema import MIGRATIONS
 from veil.types import Figures
-from veil.wire import features
+from veil.wire import compatibility
 
 NO_RETRY = replace(SETTINGS, backoff_min_s=1000.0, backoff_max_s=1000.0, waiting_max_s=1000.0)
 """What is placed under these settings is placed without a back-off."""
@@ -49,7 +49,7 @@ class PlacingWorld(World):
         self.databases = {}
         self.decisions = {}
         """The opening of each round that a member evaluated."""
-        more = {"least": features.DRAWS.since, "evaluation_s": (0.01, 0.02), "quiet_at": 0.0} | more
+        more = {"least": compatibility.DRAWS.since, "evaluation_s": (0.01, 0.02), "quiet_at": 0.0} | more
         super().__init__(
             1,
             nodes=len(rooms),

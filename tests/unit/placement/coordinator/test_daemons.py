@@ -16,7 +16,7 @@ from veil.rollout.instance import seen
 from veil.rollout.plan import next_step
 from veil.rollout.status import workload_status
 from veil.types import ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.objects import encode_envelope, read_envelope
 from veil.wire.steering import Steering
 
@@ -37,7 +37,7 @@ class DaemonWorld(ApartWorld):
     silent = None
     """The number of a node from which nothing gets out."""
 
-    def __init__(self, least=features.FIRST_HAND.since):
+    def __init__(self, least=compatibility.FIRST_HAND.since):
         self.numbers, self.spec = set(), {"everyNode": True}
         daemons = DaemonSet("web", NODES, SMALL, [identity_of(number).peer_id for number in range(MEMBERS)], 2)
         super().__init__("a" * NODES, daemons, settings=SETTINGS, least=least)
@@ -130,7 +130,7 @@ def test_a_node_that_was_long_away_gets_its_daemon_without_a_long_pause():
 
 @pytest.mark.long
 def test_holders_follow_a_coordinator_that_ends_the_highest_numbers_as_in_0_7_0(monkeypatch):
-    with closing(DaemonWorld(features.DRAWS.since)) as world:
+    with closing(DaemonWorld(compatibility.DRAWS.since)) as world:
         world.lose()
         world.register("Gone", NODES - 1)
         world.wait(LOST_S)

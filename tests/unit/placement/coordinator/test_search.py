@@ -17,7 +17,7 @@ from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import sha256
 from veil.wire.objects import encode_envelope, read_envelope
 from veil.wire.steering import place_of
@@ -32,7 +32,7 @@ def world_of(monkeypatch):
     worlds = []
 
     def make(rooms, replicas, **more):
-        worlds.append(PlacingWorld(rooms, replicas, **({"least": features.SLICED_DRAWS.since, "hourly": True} | more)))
+        worlds.append(PlacingWorld(rooms, replicas, **({"least": compatibility.SLICED_DRAWS.since, "hourly": True} | more)))
         return worlds[-1]
 
     yield make
@@ -47,7 +47,7 @@ def draws_among(nodes, own, *, fewest=8, data=()):
     view.node_rows = [
         node_row(number, peer, **({"operator": "0xowner"} if number < own else {})) for number, peer in enumerate(peers)
     ]
-    view.least, view.fewest, view.of = features.SLICED_DRAWS.since, fewest, Asker(frozenset({"0xowner"}))
+    view.least, view.fewest, view.of = compatibility.SLICED_DRAWS.since, fewest, Asker(frozenset({"0xowner"}))
     workload = Workload("web", 3, SMALL, [identity_of(0).peer_id], 1, places=tuple(place_of(peers[number]) for number in data))
     view.add(*workload.rows())
     return peers, CandidateDraws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
@@ -97,7 +97,7 @@ def test_the_one_node_that_fits_is_found_before_anybody_is_told_otherwise(world_
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("least", "asked_all"), [(features.SLICED_DRAWS.since, True), (features.DRAWS.since, False)])
+@pytest.mark.parametrize(("least", "asked_all"), [(compatibility.SLICED_DRAWS.since, True), (compatibility.DRAWS.since, False)])
 def test_nothing_fits_only_once_every_node_was_asked(world_of, least, asked_all):
     world = world_of([0] * NODES, 1, least=least)
     world.placed(8)

@@ -13,7 +13,7 @@ from veil.placement.effects import Send
 from veil.placement.messages import open_any
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import LAN
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import encode
 from veil.wire.placement.admission import RoundAdmission, RoundQueue
 from veil.wire.placement.rounds import Open
@@ -33,7 +33,9 @@ def _cheap(monkeypatch):
 class BurstWorld(LoadWorld):
     """Far more workloads come at once than the committee decides in the time. ``slow`` has a factor for some members."""
 
-    def __init__(self, evaluation_s, *, coordinators=8, workloads=40, slow=None, least=features.ROUND_ADMISSION.since, **more):
+    def __init__(
+        self, evaluation_s, *, coordinators=8, workloads=40, slow=None, least=compatibility.ROUND_ADMISSION.since, **more
+    ):
         self.opened, self.slow = set(), slow or {}
         some = {"faults": NoFaults(), "settings": SETTINGS, "least": least, "sealed": True, "hourly": True}
         super().__init__(SEED, evaluation_s=evaluation_s, arrivals=[1.0] * workloads, coordinators=coordinators, **some, **more)
@@ -80,7 +82,7 @@ def test_a_burst_is_decided_at_the_best_rate_and_no_round_is_refused(monkeypatch
 
 @pytest.mark.long
 def test_without_admission_the_same_burst_spends_pads_in_vain(monkeypatch):
-    world = burst(monkeypatch, 12.0, least=features.DRAWS.since)
+    world = burst(monkeypatch, 12.0, least=compatibility.DRAWS.since)
     world.share_of_best(12.0)
     assert world.refused > 3 * DECISIONS
 

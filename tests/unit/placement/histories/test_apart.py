@@ -7,7 +7,7 @@ from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement.coordinator.coordinator import Coordinator
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.apart import Apart
 
 ORGANISATIONS = "aaabbc"
@@ -20,7 +20,7 @@ def organisations_after(seed):
         assign(node, ORGANISATIONS)
 
     workloads = [workload_apart(3, Apart(by="Organisation"))]
-    world = World(seed, nodes=len(ORGANISATIONS), workloads=workloads, customise=set_up, least=features.DRAWS.since)
+    world = World(seed, nodes=len(ORGANISATIONS), workloads=workloads, customise=set_up, least=compatibility.DRAWS.since)
     world.run(until_s=240.0)
     return sorted(ORGANISATIONS[node.number] for key in world.keys for node in world.holders(key))
 

@@ -17,7 +17,7 @@ from veil.errors import Untrusted
 from veil.placement.messages import open_any
 from veil.placement.rules.ranking import shard_of
 from veil.types import ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.objects import object_id
 from veil.wire.placement.marks import MarkAnswer
 from veil.wire.placement.rounds import Accept, ContentKeyShare
@@ -37,7 +37,7 @@ class LyingWorld(FencedWorld):
     def __init__(self, seed, liar):
         self.accused, self.shares, self.accepted, self.marks = set(), defaultdict(set), defaultdict(set), set()
         self.ran_before, self.stopped, self.taken_over = {}, set(), {}
-        some = {"least": features.FIRST_HAND.since, "sealed": True, "hourly": True, "capacity": ROOMY}
+        some = {"least": compatibility.FIRST_HAND.since, "sealed": True, "hourly": True, "capacity": ROOMY}
         super().__init__(seed, nodes=6, replicas=(), evil=liar, **some)
         self.liar = self.nodes[liar]
         self.pass_s(2)

@@ -15,7 +15,7 @@ from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.committee.holders import LISTEN_RENEWALS, KnownHolders
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import LAN
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import digest
 from veil.wire.placement.holders import HELD_MAX, Holding, digest_of
 from veil.wire.placement.rounds import RenewReply
@@ -88,7 +88,9 @@ def guarded(monkeypatch):
     use_cheap_signatures(monkeypatch)
 
     def make(seed=1, **more):
-        world = FencedWorld(seed, nodes=5, replicas=(3,), policy="Spread", hourly=True, least=features.FIRST_HAND.since, **more)
+        world = FencedWorld(
+            seed, nodes=5, replicas=(3,), policy="Spread", hourly=True, least=compatibility.FIRST_HAND.since, **more
+        )
         world.until(world.all_run_once, within_s=60)
         world.pass_s(world.settings.lease_s + 3 * world.settings.renew_s)
         return world

@@ -21,7 +21,7 @@ from veil.placement.messages import open_any
 from veil.placement.ports import Asker
 from veil.placement.winner.opening import open_with
 from veil.types import SHARDS
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.objects import KINDS, SealedPart, encode_envelope, object_id, read_envelope
 from veil.wire.placement.rounds import Accept, Release, RenewReply
@@ -30,7 +30,7 @@ from veil.wire.placement.rounds import Accept, Release, RenewReply
 @pytest.fixture
 def table():
     table = DrawnTable()
-    table.view.least = features.FIRST_HAND.since
+    table.view.least = compatibility.FIRST_HAND.since
     return table
 
 

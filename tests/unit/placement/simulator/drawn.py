@@ -5,14 +5,14 @@ import msgspec
 from tests.unit.placement.simulator.table import Table
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import anchored, circuit_of, eligible
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 
 
 class DrawnTable(Table):
     def __init__(self, **more):
         super().__init__(**more)
-        self.view.least = features.DRAWS.since
+        self.view.least = compatibility.DRAWS.since
 
     def opened(self, *, by=None, draw=0, **changes):
         """Named as its contents and its coordinator want it; :attr:`round` is its name from then on."""

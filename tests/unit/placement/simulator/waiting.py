@@ -8,7 +8,7 @@ from tests.unit.placement.simulator.nodes import NODE, SMALL
 from veil.placement.settings import LAN
 from veil.store import terms
 from veil.types import ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 
 HOUR_S = 60
 DAY_S = 24 * HOUR_S
@@ -40,7 +40,13 @@ def workload_of(name, replicas, figures):
 
 class WaitingWorld(FencedWorld):
     def __init__(self, workloads, *, settings=SETTINGS, **more):
-        some = {"hourly": True, "sealed": True, "least": features.FIRST_HAND.since, "block_s": 4.0, "evaluation_s": (0.05, 0.1)}
+        some = {
+            "hourly": True,
+            "sealed": True,
+            "least": compatibility.FIRST_HAND.since,
+            "block_s": 4.0,
+            "evaluation_s": (0.05, 0.1),
+        }
         super().__init__(1, workloads=workloads, settings=settings, **some, **more)
 
     def add(self, workload):

@@ -34,7 +34,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.pads import maker
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import encode, sha256
 
 
@@ -78,7 +78,9 @@ class World:
     ):
         self.encoding = encoding
         self.least = (
-            least if least is not None else [(0, 0, 0), features.DRAWS.since, (0, 0, 0), features.FIRST_HAND.since][seed % 4]
+            least
+            if least is not None
+            else [(0, 0, 0), compatibility.DRAWS.since, (0, 0, 0), compatibility.FIRST_HAND.since][seed % 4]
         )
         """What the cluster's policy names: in every other history coordinators choose nothing."""
         self.sealed = sealed if sealed is not None else seed % 3 != 2

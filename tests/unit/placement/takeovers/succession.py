@@ -16,7 +16,7 @@ from veil.rollout.plan import next_step
 from veil.rollout.state import Desired, Observed
 from veil.rollout.strategy import Strategy
 from veil.types import ReplicaKey
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.codec import encode
 from veil.wire.objects import encode_envelope, read_envelope
 from veil.wire.placement.rounds import InstanceStatus
@@ -29,7 +29,7 @@ HOME = 0
 class SuccessionWorld(FencedWorld):
     """``phases`` has what agents last said of each wanted replica. Those of a Job succeed when they have run for a second."""
 
-    def __init__(self, seed=1, *, capacity=ROOMY, least=features.TAKEOVERS.since, **more):
+    def __init__(self, seed=1, *, capacity=ROOMY, least=compatibility.TAKEOVERS.since, **more):
         self.desired, self.phases, self.since_s, self.ready = {}, {}, {}, True
         self.rows = {}
         self.said, self.takeovers = [], {}

@@ -10,7 +10,7 @@ from veil.placement.log.takeovers import POOL_MAX_S
 from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules import ranking
 from veil.rollout.strategy import Strategy, StrategyType
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import ContentKeyShare, Decline
@@ -43,7 +43,7 @@ def test_a_rollout_of_the_same_size_takes_a_decision_only_for_its_surge(replicas
 @pytest.mark.parametrize(
     ("world", "change"),
     [
-        ({"least": features.DRAWS.since}, {}),
+        ({"least": compatibility.DRAWS.since}, {}),
         ({}, {"policy": "Spread"}),
         ({}, {"figures": LARGER}),
         ({}, {"tolerations": {"a": "b"}}),

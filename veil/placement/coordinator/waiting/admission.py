@@ -6,7 +6,7 @@ from statistics import median_low
 from veil.placement.effects import Effects, Send
 from veil.placement.local import Local
 from veil.types import PeerId, RoundId
-from veil.wire import features
+from veil.wire import compatibility
 from veil.wire.placement.admission import ROUNDS_STATED_MAX, RoundAdmission, RoundQueue
 
 
@@ -25,7 +25,7 @@ class CommitteeQueue:
     @property
     def is_admitted(self) -> bool:
         """True if the next round may be opened. Below the least version 0.8.0 members admit nothing, and shed load instead."""
-        if not features.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
+        if not compatibility.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
             return True
         return self._are_enough([peer for peer, answer in self._answers.items() if answer.admitted])
 
@@ -60,7 +60,7 @@ class CommitteeQueue:
     def tell(self, rounds: Collection[RoundId], waiting: int | None) -> Effects:
         """Tells the members of a change, and repeats it while there is anything to do. ``waiting`` is None for "as before"."""
         parts, before = self.local.epoch, self._told
-        if parts is None or not features.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
+        if parts is None or not compatibility.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
             return []
         stated, waiting = tuple(sorted(rounds))[:ROUNDS_STATED_MAX], before.waiting if waiting is None else waiting
         has_changed = stated != before.rounds or bool(waiting) != (self._first is not None)

@@ -1,0 +1,66 @@
+"""Lists each feature that older nodes lack, with the first release that has it.
+
+Code asks by the feature's name. It asks of the cluster's least version where all nodes have to agree, and of one member's
+release (:func:`veil.wire.presence.knows`) where only that member has to take part.
+"""
+
+import re
+from dataclasses import dataclass
+
+Release = tuple[int, int, int]
+"""A version of Veil that can be compared."""
+
+ANY_VERSION: Release = (0, 0, 0)
+
+
+def release_of(version: str) -> Release:
+    """Returns ``version`` without what follows its three numbers; zeros for one that has none."""
+    found = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
+    return (int(found[1]), int(found[2]), int(found[3])) if found else ANY_VERSION
+
+
+def version_text(release: Release) -> str:
+    """Returns the version as users write it."""
+    return ".".join(map(str, release))
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseFeature:
+    """Stands for something that nodes can do from the release ``since`` on."""
+
+    since: Release
+
+    @property
+    def version(self) -> str:
+        """Returns that release as users write it."""
+        return version_text(self.since)
+
+    def is_in(self, release: tuple[int, ...]) -> bool:
+        """True if nodes of ``release`` have the feature."""
+        return release >= self.since
+
+
+LEAST_VERSION = ReleaseFeature((0, 3, 0))  # the policy names a least version, from which newer rules bind
+DRAWS = ReleaseFeature((0, 3, 0))  # a round's candidates are drawn
+
+EXTENSIBLE_FORMS = ReleaseFeature((0, 4, 0))  # of envelopes, resources, node infos and the policy
+ORGANISATIONS = ReleaseFeature((0, 4, 0))  # majorities and allowances count organisations
+
+SEALED_MARKS = ReleaseFeature((0, 5, 0))  # each candidate opens its own mark
+
+AUTOSCALERS = ReleaseFeature((0, 6, 0))
+BACKUPS = ReleaseFeature((0, 6, 0))
+PLACEMENT_RULES = ReleaseFeature((0, 6, 0))  # together, apart, node affinities, architectures and datasets
+SIGNED_IMAGES = ReleaseFeature((0, 6, 0))
+
+JOINT_EPOCHS = ReleaseFeature((0, 7, 0))  # key epochs of several dealers
+
+CLAIM_OBJECTS = ReleaseFeature((0, 8, 0))  # the claims of a StatefulSet are objects of their own
+FIRST_HAND = ReleaseFeature((0, 8, 0))  # a node gives a secret, or stops a replica, only on facts that it has seen itself
+NAMED_ORGANISATIONS = ReleaseFeature((0, 8, 0))  # a workload names the organisations that may run it
+NAMESPACE_LIVES = ReleaseFeature((0, 8, 0))  # a namespace is told apart from a deleted one of its name
+NOTICES = ReleaseFeature((0, 8, 0))  # a weaker limit waits
+OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circuits, and need no compiled code in an epoch
+ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
+SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
+TAKEOVERS = ReleaseFeature((0, 8, 0))
