@@ -43,7 +43,7 @@ from veil.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, object_id
+from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
 from veil.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
 from veil.wire.placement.renewals import Renewals
@@ -55,7 +55,7 @@ T = TypeVar("T")
 Change = Callable[[Writer], None]
 
 NAMESPACE = "shop"
-SPACE = object_id(NAMESPACE, "")[:16]
+SPACE = namespace_id(NAMESPACE)
 CLUSTER = ClusterId(bytes(32))
 OPERATOR = Address("0x" + "11" * 20)
 EPOCH = Epoch(1)

@@ -32,7 +32,7 @@ from veil.identity import Identity
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
-from veil.types import ClusterId, Generation, ReplicaKey
+from veil.types import ClusterId, Generation, ReplicaKey, namespace_of
 from veil.wire.codec import encode
 from veil.wire.objects import object_id
 
@@ -110,7 +110,7 @@ def connect(nodes: Sequence[Node]) -> str:
     _, server = nodes
     replica = Replica(server.identity.peer_id, server.key.generation, server.key.replica)
     behind = ServiceBackend(name="server", object_id=server.key.object_id, targets=(PORT,), udp_targets=(PORT,), ready=(replica,))
-    space = server.key.object_id[:16]
+    space = namespace_of(server.key.object_id)
     for node in nodes:
         ticket = encode(give(server.identity, CLUSTER, space, node.identity.peer_id, time.time()))
         node.supervisor.learn(

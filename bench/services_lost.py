@@ -27,7 +27,7 @@ from veil.agent.network.firewall import gateway_of
 from veil.services.carrier.connections import NO_ANSWER
 from veil.services.state import LOG, STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.tickets import give
-from veil.types import ReplicaKey
+from veil.types import ReplicaKey, namespace_of
 from veil.wire.codec import encode
 
 AT_ONCE = 8
@@ -171,7 +171,7 @@ class Lab:
         for node in self.nodes:
             with node.wire.inside():
                 await node.attach()
-        home, space = self.client.identity, self.client.key.object_id[:16]
+        home, space = self.client.identity, namespace_of(self.client.key.object_id)
         ready = tuple(Replica(node.identity.peer_id, node.key.generation, node.key.replica) for node in self.servers)
         behind = ServiceBackend(name="server", object_id=self.servers[0].key.object_id, targets=(PORT,), ready=ready)
         for node in self.nodes:

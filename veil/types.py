@@ -21,6 +21,12 @@ Digest = NewType("Digest", bytes)
 ObjectId = NewType("ObjectId", bytes)
 """A chain-held object (32 bytes): 16 bytes of its namespace's hash, then 16 bytes of its name's hash."""
 
+NamespaceId = NewType("NamespaceId", bytes)
+"""A namespace (16 bytes): the hash with which the ids of its objects begin."""
+
+NO_NAMESPACE = NamespaceId(b"")
+"""Stands for the namespace of work that belongs to none."""
+
 Address = NewType("Address", str)
 """An Ethereum account, EIP-55 checksummed hexadecimal with 0x."""
 
@@ -46,6 +52,7 @@ Obj = dict[str, Any]
 SHARDS = 16
 DIGEST_BYTES = 32
 PEER_ID_BYTES = 32
+NAMESPACE_ID_BYTES = 16
 TAINTS_MAX = 8
 """Of a node, and tolerations of a workload: both are on the chain."""
 
@@ -56,6 +63,16 @@ LABEL_WORKLOAD = "veil.dev/workload"
 """The label of an Instance, and of its Pod, that names its Workload."""
 
 
+def namespace_of(object_id: bytes) -> NamespaceId:
+    """Returns the namespace that an object is in."""
+    return NamespaceId(object_id[:NAMESPACE_ID_BYTES])
+
+
+def namespace_object_id(namespace: NamespaceId) -> ObjectId:
+    """Returns the id of the Namespace object itself, which has zeros in place of a name."""
+    return ObjectId(namespace + bytes(16))
+
+
 class ReplicaKey(NamedTuple):
     """One replica of one template generation of one object. It is bound to at most one node."""
 
@@ -64,9 +81,9 @@ class ReplicaKey(NamedTuple):
     replica: int
 
     @property
-    def namespace_id(self) -> bytes:
+    def namespace_id(self) -> NamespaceId:
         """The half of the object's ID that stands for its namespace."""
-        return self.object_id[:16]
+        return namespace_of(self.object_id)
 
     @property
     def text(self) -> str:

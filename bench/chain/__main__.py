@@ -41,7 +41,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.identity import Identity
 from veil.runtime.daemon import available as unavailable
 from veil.store.projection import Projection
-from veil.types import Address, ObjectId
+from veil.types import Address, ObjectId, namespace_of
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, DemandEnvelope, demand_id, encode_envelope, object_id
@@ -181,11 +181,11 @@ class Bench:
             ("append", "appendPlacements", (shard, 1, _hash(f"one {tag}"), 1, _hash("data"))),
             ("append_256", "appendPlacements", (shard, 2, _hash(f"batch {tag}"), BATCH, _hash("data"))),
             ("anchor", "anchorDeployment", (_hash(f"note {tag}"),)),
-            ("set_access", "setAccess", (SPACE[:16], LocalSigner.generate().address, 5)),
+            ("set_access", "setAccess", (namespace_of(SPACE), LocalSigner.generate().address, 5)),
         ]
         found = {name: await self.gas(function, *args) for name, function, args in steps}
         found["new_workload"] = found["apply_both"] + found["append"]
-        about = {"peer": peer, "note": _hash(f"note {tag}"), "space": SPACE[:16], "account": self.signer.address}
+        about = {"peer": peer, "note": _hash(f"note {tag}"), "space": namespace_of(SPACE), "account": self.signer.address}
         for step in chain_steps.steps(tag, **about):  # type: ignore[arg-type]
             receipt = await self._send(step.function, *step.args, value_wei=step.value_wei)
             found |= {step.name: receipt.gas_used} if step.name else {}

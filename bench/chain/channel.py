@@ -6,7 +6,7 @@ from typing import Any
 from veil.chain.contract import calldata
 from veil.channel.contract import ARTIFACT, SPACING_S, channel_creation
 from veil.channel.signatures import ChannelSignatures
-from veil.types import SHARDS, Address
+from veil.types import SHARDS, Address, NamespaceId
 from veil.wire.channel import Update
 from veil.wire.codec import digest
 
@@ -45,6 +45,6 @@ async def measured(chain: Any, rpc: Any, signer: Any, peer: bytes) -> dict[str, 
     anchor = await gas("anchor", 2, b"s" * 32, 600, b"e" * 32)
     signatures, receipts = ChannelSignatures(chain.chain_id, channel, signer), list[Any]()
     for state in (b"a", b"b"):
-        update = Update(namespace=b"n" * 16, number=1, before=b"", block=1, rows=(), dropped=(), state=state * 32)
+        update = Update(namespace=NamespaceId(b"n" * 16), number=1, before=b"", block=1, rows=(), dropped=(), state=state * 32)
         receipts += [(update.namespace, update.number, digest(update)), await signatures.receive(update)]
     return {"channel_anchor": anchor, "channel_fork": await gas("fork", peer, *receipts)}

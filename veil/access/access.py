@@ -6,22 +6,22 @@ from veil.access.table import READERS, REQUESTS, Content, Extent, Party, content
 from veil.chain.records import Right
 from veil.errors import Forbidden
 from veil.store.projection import Projection
-from veil.types import Address, Obj, ObjectId, PeerId
-from veil.wire.objects import KINDS, object_id
+from veil.types import Address, NamespaceId, Obj, PeerId, namespace_object_id
+from veil.wire.objects import KINDS, namespace_id
 
 _HINT = "ask one of the namespace's home nodes (homePeers), or ask its owner for the right to view it"
 
 
 class Access:
-    """Of one node. ``namespace`` is the 16 bytes with which the ids of a namespace's objects begin."""
+    """Says what peers and accounts may read of a namespace, by one node's projection."""
 
     def __init__(self, projection: Projection) -> None:
         self._projection = projection
-        self._viewers: dict[tuple[Address, bytes], bool] = {}
+        self._viewers: dict[tuple[Address, NamespaceId], bool] = {}
         """What was found since the registry has changed last: it is asked for every object that is shown."""
         projection.subscribe(self._viewers.clear)
 
-    def homes(self, namespace: bytes) -> tuple[PeerId, ...]:
+    def homes(self, namespace: NamespaceId) -> tuple[PeerId, ...]:
         """Its home nodes; none while the registry names none."""
         return self._projection.namespace(namespace).homes
 
@@ -32,7 +32,7 @@ class Access:
         node = self._projection.node(peer)
         return node is not None and node.is_member
 
-    def parties(self, peer: PeerId, namespace: bytes) -> frozenset[Party]:
+    def parties(self, peer: PeerId, namespace: NamespaceId) -> frozenset[Party]:
         """What ``peer`` is to the namespace, as far as the registry says. Only a member is more than a reader of the chain."""
         node = self._projection.node(peer)
         if node is None or not node.is_member:
@@ -44,21 +44,21 @@ class Access:
             found.add(Party.VIEWER)
         return frozenset(found)
 
-    def told(self, request: str, peer: PeerId, namespace: bytes, also: Collection[Party] = ()) -> frozenset[Content]:
+    def told(self, request: str, peer: PeerId, namespace: NamespaceId, also: Collection[Party] = ()) -> frozenset[Content]:
         """What the answer to a ``request`` about the namespace may tell ``peer``. ``also``: what the part that answers knows it
         to be."""
         parties = self.parties(peer, namespace)
         parties = parties.union(also) if Party.MEMBER in parties else parties
         return frozenset(content for content in REQUESTS[request] if reads(parties, content))
 
-    def check(self, request: str, peer: PeerId, namespace: bytes) -> None:
+    def check(self, request: str, peer: PeerId, namespace: NamespaceId) -> None:
         """Raises Forbidden where it may tell nothing."""
         if not self.told(request, peer, namespace):
             content = next(iter(REQUESTS[request]))
             readers = [str(party) for party in Party if READERS[content][party] is Extent.ALL]
             raise Forbidden(f"{content} are for {' and '.join(readers)} of the namespace", hint=_HINT)
 
-    def is_own(self, peer: PeerId, namespace: bytes) -> bool:
+    def is_own(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """Whether the namespace belongs to the operator of ``peer``."""
         node = self._projection.node(peer)
         return node is not None and node.confirmed_operator in self.confirmed_owners(namespace)
@@ -69,30 +69,30 @@ class Access:
         """Whether ``account`` may read an object that this node stores."""
         metadata = obj["metadata"]
         name = metadata["name"] if obj["kind"] == "Namespace" else metadata.get("namespace", "")
-        is_viewer = bool(name) and self.may_view(account, object_id(name, "")[:16])
+        is_viewer = bool(name) and self.may_view(account, namespace_id(name))
         return reads((Party.READER, Party.VIEWER) if is_viewer else (Party.READER,), content_of(obj))
 
-    def may_view(self, account: Address, namespace: bytes) -> bool:
+    def may_view(self, account: Address, namespace: NamespaceId) -> bool:
         """Whether ``account`` has the right to view the namespace, or owns it."""
         if (account, namespace) not in self._viewers:
             self._viewers[account, namespace] = self._views(account, namespace)
         return self._viewers[account, namespace]
 
-    def _views(self, account: Address, namespace: bytes) -> bool:
-        space = self._projection.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+    def _views(self, account: Address, namespace: NamespaceId) -> bool:
+        space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if space is None:
             return False
         given = Right(self._projection.rights(namespace, space.owner, account))
         return Right.VIEW in given or account in self.owners(namespace)
 
-    def owners(self, namespace: bytes) -> frozenset[Address]:
+    def owners(self, namespace: NamespaceId) -> frozenset[Address]:
         """Its owner: an account, or those that hold the role which owns it, and the address that stands for that role."""
-        space = self._projection.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+        space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if space is None:
             return frozenset()
         role = self._projection.owner_role(space.owner)
         return frozenset({space.owner, *(self._projection.roles().get(role, ()) if role else ())})
 
-    def confirmed_owners(self, namespace: bytes) -> frozenset[Address]:
+    def confirmed_owners(self, namespace: NamespaceId) -> frozenset[Address]:
         """The accounts whose privileges its workloads have: its owners, unless it was pushed onto them."""
         return frozenset() if self._projection.namespace(namespace).awaits_owner else self.owners(namespace)

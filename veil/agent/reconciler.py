@@ -31,7 +31,7 @@ from veil.agent.status import (
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.runtime.ports import Container, ContainerState
 from veil.slots import NamespaceSlots
-from veil.types import ReplicaKey
+from veil.types import NO_NAMESPACE, NamespaceId, ReplicaKey
 from veil.wire.peers.containers import OOM_KILLED
 
 log = logging.getLogger(__name__)
@@ -250,11 +250,11 @@ class InstanceReconciler:
         if key not in self._assignments:
             self._on_gone(key)
 
-    async def _remove_volumes(self, instance: str, namespace_id: bytes) -> None:
+    async def _remove_volumes(self, instance: str, namespace_id: NamespaceId) -> None:
         async with self._removals.taken(namespace_id, at_most_s=REMOVAL_MAX_S):
             await asyncio.to_thread(self._volumes.remove, instance)
 
-    async def remove_files(self, instance: str, namespace_id: bytes = b"") -> None:
+    async def remove_files(self, instance: str, namespace_id: NamespaceId = NO_NAMESPACE) -> None:
         """Removes all but its containers. The namespace is not known of what an earlier agent has left."""
         self._logs.remove(instance)
         await self._remove_volumes(instance, namespace_id)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from veil.chain.records import Right
-from veil.types import Address, Epoch, PeerId
+from veil.types import Address, Epoch, NamespaceId, PeerId
 
 HOME_PEERS_MAX = 3
 """How many home nodes a namespace has at most."""
@@ -38,15 +38,15 @@ class Administration(Protocol):
     Raises what :class:`veil.chain.ports.Chain` does. Namespaces are the upper 16 bytes of their objects' ids.
     """
 
-    async def set_access(self, namespace: bytes, account: Address, rights: Right) -> None:
+    async def set_access(self, namespace: NamespaceId, account: Address, rights: Right) -> None:
         """Replaces the rights of ``account`` in the namespace. Only its owner may."""
         ...
 
-    async def rights_of(self, namespace: bytes, account: Address) -> Right:
+    async def rights_of(self, namespace: NamespaceId, account: Address) -> Right:
         """Returns ALL for an owner, NONE where there is no namespace."""
         ...
 
-    async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
+    async def set_home_peers(self, namespace: NamespaceId, peers: Sequence[PeerId]) -> None:
         """Names at most HOME_PEERS_MAX registered nodes as the namespace's home nodes. Only its owner may."""
         ...
 

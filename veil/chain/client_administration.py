@@ -9,7 +9,7 @@ from veil.chain.events import logs
 from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, StakeTerms, role_id
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, HeadMismatch, Refused
-from veil.types import Address, Digest, Epoch, PeerId, Shard
+from veil.types import Address, Digest, Epoch, NamespaceId, PeerId, Shard
 
 NOBODY = Address("0x" + "0" * 40)
 
@@ -43,13 +43,13 @@ class AdministrationClient:
 
     # namespaces
 
-    async def set_access(self, namespace: bytes, account: Address, rights: Right) -> None:
+    async def set_access(self, namespace: NamespaceId, account: Address, rights: Right) -> None:
         await self._send("setAccess", namespace, account, int(rights))
 
-    async def rights_of(self, namespace: bytes, account: Address) -> Right:
+    async def rights_of(self, namespace: NamespaceId, account: Address) -> Right:
         return Right(await self._contract.read("rightsOf", namespace, account))
 
-    async def set_namespace_owner(self, namespace: bytes, owner: Address) -> None:
+    async def set_namespace_owner(self, namespace: NamespaceId, owner: Address) -> None:
         """Offers a namespace, as its owner or an administrator; the same call by ``owner`` accepts it.
 
         That ends the rights that the old owner gave, and its home nodes. Naming the present owner withdraws an offer. Without
@@ -57,33 +57,33 @@ class AdministrationClient:
         """
         await self._send("setNamespaceOwner", namespace, owner)
 
-    async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
+    async def set_namespace_owner_role(self, namespace: NamespaceId, role: bytes) -> None:
         """Offers a namespace to all holders of ``role`` (32 bytes); the same call by one of them accepts it."""
         await self._send("setNamespaceOwnerRole", namespace, role)
 
-    async def offered_owner(self, namespace: bytes) -> Address | None:
+    async def offered_owner(self, namespace: NamespaceId) -> Address | None:
         """Returns the account that may accept the namespace, or a role's address; None without an offer."""
         return _named(await self._read_newer("offeredOwner", namespace))
 
-    async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
+    async def namespace_owner(self, namespace: NamespaceId) -> NamespaceOwner:
         address, role = await self._contract.read("ownerOf", namespace)
         return NamespaceOwner(Address(address), bytes(role) if any(role) else b"")
 
-    async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
+    async def set_home_peers(self, namespace: NamespaceId, peers: Sequence[PeerId]) -> None:
         await self._send("setHomePeers", namespace, list(peers))
 
-    async def home_peers_digest(self, namespace: bytes) -> Digest:
+    async def home_peers_digest(self, namespace: NamespaceId) -> Digest:
         """Returns Keccak-256 over the ABI encoding of the list, zero for none."""
         return Digest(bytes(await self._contract.read("homePeersDigest", namespace)))
 
-    async def set_decision_limit(self, namespace: bytes, per_epoch: int) -> None:
+    async def set_decision_limit(self, namespace: NamespaceId, per_epoch: int) -> None:
         """Limits the decisions of one key epoch for ``namespace``; 0 sets no limit.
 
         A namespace of 16 zero bytes stands for each that has no limit of its own. Members of committees count in their journals.
         """
         await self._send("setDecisionLimit", namespace, per_epoch)
 
-    async def decision_limit(self, namespace: bytes) -> int:
+    async def decision_limit(self, namespace: NamespaceId) -> int:
         return int(await self._contract.read("decisionLimit", namespace))
 
     async def set_restricted(self, restricted: bool) -> None:

@@ -7,7 +7,7 @@ from typing import Protocol
 
 from veil.chain.administration import Administration
 from veil.chain.records import DisputeStatus, ObjectState
-from veil.types import Address, ClusterId, Digest, Generation, ObjectId, PeerId, Shard
+from veil.types import Address, ClusterId, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
 
 ENVELOPE_MAX_BYTES = 512
 """How many bytes :meth:`Chain.apply_object` accepts; the registry checks the same figure."""
@@ -170,7 +170,7 @@ class AccessChanged:
     """The present owner of ``namespace`` (16 bytes) gave ``account`` these ``rights`` (:class:`veil.chain.records.Right`)."""
 
     rv: int
-    namespace: bytes
+    namespace: NamespaceId
     account: Address
     rights: int
 
@@ -180,7 +180,7 @@ class RightsEnded:
     """Nothing that was given in ``namespace`` until now counts any more: the account ``by`` handed it on or deleted it."""
 
     rv: int
-    namespace: bytes
+    namespace: NamespaceId
     by: Address
 
 
@@ -197,7 +197,7 @@ class RoleChanged:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HomePeersChanged:
     rv: int
-    namespace: bytes
+    namespace: NamespaceId
     peers: tuple[PeerId, ...]
 
 
@@ -206,7 +206,7 @@ class DecisionLimitChanged:
     """A namespace has a new decision limit; 0 means none of its own. The namespace of zeros stands for those that have none."""
 
     rv: int
-    namespace: bytes
+    namespace: NamespaceId
     per_epoch: int
 
 

@@ -14,7 +14,7 @@ from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES
 from veil.store.tables import NAMESPACES, NODES, OBJECTS, POLICY, RIGHTS, ROLES
 from veil.store.writer import namespace_from, node_from, object_from
-from veil.types import Address, ObjectId, PeerId
+from veil.types import Address, NamespaceId, PeerId, namespace_object_id
 from veil.wire import compatibility
 from veil.wire.objects import KINDS
 from veil.wire.policy import least_version_in
@@ -40,7 +40,7 @@ class Authority:
         self._past: Past = projection.past(block)
         self.is_exact = self._past.is_exact
 
-    def seats(self, namespace: bytes) -> tuple[Seat, ...]:
+    def seats(self, namespace: NamespaceId) -> tuple[Seat, ...]:
         """The home nodes that sign, in the registry's order; none where it names none."""
         row = self._past.read(NAMESPACES, namespace)
         seats: dict[Address, Seat] = {}
@@ -58,9 +58,9 @@ class Authority:
         policy = self._past.read(POLICY, 1) if organisation != operator else None
         return organisation if policy is not None and compatibility.ORGANISATIONS.is_in(least_version_in(policy[1])) else operator
 
-    def may_write(self, namespace: bytes, account: Address, kinds: Collection[int]) -> bool:
+    def may_write(self, namespace: NamespaceId, account: Address, kinds: Collection[int]) -> bool:
         """As the registry would decide."""
-        found = self._past.read(OBJECTS, KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+        found = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
         if found is None:
             return False
         owner = object_from(found).owner

@@ -17,7 +17,7 @@ from veil.channel.members import Members
 from veil.errors import Unavailable, Untrusted, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
-from veil.types import ObjectId, PeerId
+from veil.types import NamespaceId, ObjectId, PeerId
 from veil.wire.channel import (
     LEDGER_ROWS_MAX,
     PAGE_ROWS,
@@ -55,7 +55,7 @@ class CatchingUp:
         self._journal = journal
         self._ledgers = ledgers
         self._checking = checking
-        self._reading: dict[bytes, asyncio.Lock] = {}
+        self._reading: dict[NamespaceId, asyncio.Lock] = {}
         self.confirm: Confirm = _no_receipt
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
@@ -101,7 +101,7 @@ class CatchingUp:
         """Whether a ledger goes on after what this node has of it."""
         return head.number > self._ledgers.of(head.namespace).number
 
-    async def read(self, peer: PeerId, namespace: bytes) -> None:
+    async def read(self, peer: PeerId, namespace: NamespaceId) -> None:
         """A namespace's ledger from ``peer``, if it is ahead there and counts. What is wrong with it is logged."""
         async with self._reading.setdefault(namespace, asyncio.Lock()):
             try:
@@ -114,7 +114,7 @@ class CatchingUp:
             except VeilError as error:
                 log.warning("the ledger of 0x%s at %s: %s", namespace.hex(), peer_id_text(peer)[-8:], error.message)
 
-    async def _read(self, peer: PeerId, namespace: bytes) -> Ledger | None:
+    async def _read(self, peer: PeerId, namespace: NamespaceId) -> Ledger | None:
         """All pages; None when it is not ahead of what is here. Raises Untrusted, Unavailable."""
         for _ in range(READS):
             first = await self._page(peer, namespace, b"")
@@ -133,7 +133,7 @@ class CatchingUp:
                 return assembled(first.head, first.floor, rows)
         raise Unavailable("it changes faster than it can be read")
 
-    async def _page(self, peer: PeerId, namespace: bytes, after: bytes) -> LedgerAnswer:
+    async def _page(self, peer: PeerId, namespace: NamespaceId, after: bytes) -> LedgerAnswer:
         question = encode(LedgerQuestion(namespace=namespace, after=after))
         return decode(await self._mesh.request(peer, LEDGER, question, deadline_s=ASK_DEADLINE_S), LedgerAnswer)
 

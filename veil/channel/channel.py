@@ -29,7 +29,7 @@ from veil.errors import Conflict, VeilError
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Address, Clock
+from veil.types import Address, Clock, NamespaceId, namespace_of
 
 log = logging.getLogger(__name__)
 
@@ -103,7 +103,7 @@ class Channel:
             contract=chain.contract,
             clock=clock,
         )
-        self._unfinished: dict[bytes, tuple[int, float]] = {}
+        self._unfinished: dict[NamespaceId, tuple[int, float]] = {}
         """By namespace, the number that this node signed for and that is not certified, and since when."""
 
     async def close(self) -> None:
@@ -122,7 +122,7 @@ class Channel:
     async def sync(self) -> None:
         """Compare with other members, and help updates through whose writers have ended."""
         await self._catching_up.sync()
-        now_s, waiting = self._clock.monotonic_s(), dict[bytes, tuple[int, float]]()
+        now_s, waiting = self._clock.monotonic_s(), dict[NamespaceId, tuple[int, float]]()
         for proposal in self._journal.signed():
             namespace, number = proposal.update.namespace, proposal.update.number
             if number <= self.ledgers.of(namespace).number:
@@ -144,7 +144,9 @@ class Channel:
         ahead = [(self.settling.settle, row) for row in self._projection.objects_ahead()]
         hidden = [(self.settling.delete_hidden, row) for row in self._projection.objects_behind()]
         mine = [
-            (settle, row) for settle, row in (*ahead, *hidden) if self._members.settler(row.object_id[:16]) == self._members.own
+            (settle, row)
+            for settle, row in (*ahead, *hidden)
+            if self._members.settler(namespace_of(row.object_id)) == self._members.own
         ]
         at_once = asyncio.Semaphore(SETTLED_AT_ONCE)  # noqa: TID251 - one batch of this node's own transactions
 

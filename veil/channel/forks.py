@@ -8,7 +8,7 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from veil.channel.signatures import ChannelSignatures
-from veil.types import Address
+from veil.types import Address, NamespaceId
 from veil.wire.channel import Attested, Update
 from veil.wire.codec import digest
 
@@ -45,8 +45,8 @@ class Forks:
 
     def __init__(self, signatures: ChannelSignatures) -> None:
         self._signatures = signatures
-        self._seen: OrderedDict[tuple[bytes, int, Address], UpdateReceipt] = OrderedDict()
-        self._told: set[tuple[bytes, int, Address]] = set()
+        self._seen: OrderedDict[tuple[NamespaceId, int, Address], UpdateReceipt] = OrderedDict()
+        self._told: set[tuple[NamespaceId, int, Address]] = set()
         self.found: list[Fork] = []
 
     def see(self, attested: Attested) -> None:

@@ -15,7 +15,7 @@ from veil.channel.journal import ChannelJournal
 from veil.channel.state import ChannelState
 from veil.errors import Conflict, DeadlineExceeded, Untrusted, VeilError
 from veil.mesh.ports import Mesh
-from veil.types import PeerId
+from veil.types import NamespaceId, PeerId
 from veil.wire.channel import Attested, ReceiptAnswer
 from veil.wire.codec import decode, digest, encode
 
@@ -29,7 +29,7 @@ SEEN_WITHIN_S = 2.0
 SPREAD_WITHIN_S = 0.2
 """How long the update before is waited for, which its writer has told everybody of: it may come after the next one."""
 
-CatchUp = Callable[[PeerId, bytes], Awaitable[None]]
+CatchUp = Callable[[PeerId, NamespaceId], Awaitable[None]]
 """Read a namespace's ledger from a member, if it is ahead there."""
 
 

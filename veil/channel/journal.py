@@ -10,7 +10,7 @@ from pathlib import Path
 
 from veil.channel.ledger import Key, Ledger, key_bytes
 from veil.store.database import open_durable, transaction
-from veil.types import Address, ObjectId
+from veil.types import Address, NamespaceId, ObjectId
 from veil.wire.channel import Attested, Row, Update
 from veil.wire.codec import decode, digest, encode
 
@@ -52,7 +52,7 @@ class ChannelJournal:
         found = self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall()
         return [Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)) for namespace, floor, head in found]
 
-    def _rows(self, namespace: bytes) -> dict[Key, Row]:
+    def _rows(self, namespace: NamespaceId) -> dict[Key, Row]:
         rows = self._database.execute("SELECT object FROM objects WHERE namespace=?", (namespace,)).fetchall()
         decoded = [decode(row[0], Row) for row in rows]
         return {(row.kind, ObjectId(row.object_id)): row for row in decoded}

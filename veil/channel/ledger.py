@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from veil.errors import Conflict, LimitExceeded, Untrusted
-from veil.types import Digest, ObjectId
+from veil.types import Digest, NamespaceId, ObjectId, namespace_of
 from veil.wire.channel import LEDGER_ROWS_MAX, Attested, LedgerHead, Row, Update
 from veil.wire.codec import digest
 
@@ -54,7 +54,7 @@ def state_of(floor: int, rows: Iterable[Row]) -> Digest:
 class Ledger:
     """One namespace's, as of its ``head``. ``floor``: generations up to it belonged to objects that were dropped."""
 
-    namespace: bytes
+    namespace: NamespaceId
     head: Attested | None = None
     floor: int = 0
     rows: Mapping[Key, Row] = field(default_factory=dict)
@@ -89,7 +89,7 @@ class Ledger:
             floor = max(floor, gone.generation)
         for row in update.rows:
             key = (row.kind, ObjectId(row.object_id))
-            if row.object_id[:16] != self.namespace or (key in rows and rows[key].generation >= row.generation):
+            if namespace_of(row.object_id) != self.namespace or (key in rows and rows[key].generation >= row.generation):
                 raise Untrusted("an update reverts an object, or changes one of another namespace")
             rows[key] = row
         if len(rows) > LEDGER_ROWS_MAX:

@@ -7,7 +7,7 @@ from veil.channel.journal import ChannelJournal
 from veil.channel.ledger import Key, Ledger
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Address, Generation, ObjectId
+from veil.types import Address, Generation, NamespaceId, ObjectId
 from veil.wire.channel import Attested, LedgerHead, Row
 from veil.wire.codec import digest
 
@@ -21,14 +21,14 @@ class Ledgers:
         self._journal = journal
         self._projection = projection
         self._known = {ledger.namespace: ledger for ledger in journal.ledgers()}
-        self._subscribers: list[Callable[[bytes], None]] = []
+        self._subscribers: list[Callable[[NamespaceId], None]] = []
         projection.put_ahead(row for ledger in self._known.values() for row in _object_rows(ledger.rows.values()))
 
     def withdraw(self) -> None:
         """Out of the projection: the chain has everything."""
         self._projection.put_ahead((), gone=[key for ledger in self._known.values() for key in ledger.rows])
 
-    def of(self, namespace: bytes) -> Ledger:
+    def of(self, namespace: NamespaceId) -> Ledger:
         """An empty one where nothing was certified yet."""
         return self._known.get(namespace) or Ledger(namespace)
 
@@ -39,7 +39,7 @@ class Ledgers:
         """By namespace."""
         return tuple(self._known[namespace].end for namespace in sorted(self._known))
 
-    def subscribe(self, callback: Callable[[bytes], None]) -> None:
+    def subscribe(self, callback: Callable[[NamespaceId], None]) -> None:
         """Called with the namespace whose ledger has moved on."""
         self._subscribers.append(callback)
 

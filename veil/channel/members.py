@@ -3,7 +3,7 @@
 from veil.channel.authority import Authority, Seat
 from veil.mesh.ports import Mesh, PeerState
 from veil.store.projection import Projection
-from veil.types import ObjectId, PeerId
+from veil.types import NamespaceId, PeerId, namespace_object_id
 from veil.wire.objects import KINDS
 
 PLACED = (KINDS["Workload"],)
@@ -24,12 +24,12 @@ class Members:
         tip = self._projection.tip()
         return tip.number if tip else 0
 
-    def generation(self, namespace: bytes) -> int:
+    def generation(self, namespace: NamespaceId) -> int:
         """That of the Namespace on the chain; 0 for none."""
-        row = self._projection.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+        row = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         return row.generation if row else 0
 
-    def seats(self, namespace: bytes) -> tuple[Seat, ...]:
+    def seats(self, namespace: NamespaceId) -> tuple[Seat, ...]:
         """The home nodes that sign, in the registry's order."""
         return Authority(self._projection, self.block).seats(namespace)
 
@@ -43,7 +43,7 @@ class Members:
         """Whether there are others of which nobody can say yet whether they are alive."""
         return any(one.state is PeerState.SUSPECT for one in self._mesh.members())
 
-    def settler(self, namespace: bytes) -> PeerId | None:
+    def settler(self, namespace: NamespaceId) -> PeerId | None:
         """Who writes to the chain what a channel leaves: the first that is alive and may, home nodes before others."""
         standing, alive = Authority(self._projection, self.block), self.alive()
         homes = [seat.peer for seat in standing.seats(namespace) if seat.peer in alive]

@@ -13,7 +13,7 @@ from veil.channel.drafting import ObjectChange, draft
 from veil.channel.ledger import Key
 from veil.channel.state import ChannelState
 from veil.errors import Refused, VeilError
-from veil.types import Generation
+from veil.types import Generation, NamespaceId, namespace_of
 from veil.wire.channel import ROWS_MAX, Attested
 from veil.wire.codec import digest
 
@@ -50,7 +50,7 @@ class Proposing:
         self._forks = state.forks
         self._spread = spread
         self._used = used
-        self._batchers: dict[bytes, Batcher[ObjectChange, Generation]] = {}
+        self._batchers: dict[NamespaceId, Batcher[ObjectChange, Generation]] = {}
 
     async def close(self) -> None:
         """Whoever waits gets ChainUnavailable: what was proposed may still come to count."""
@@ -59,7 +59,7 @@ class Proposing:
 
     async def __call__(self, change: ObjectChange) -> Generation:
         """The object's new generation, once a majority has signed. Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded."""
-        namespace = bytes(change.object_id[:16])
+        namespace = namespace_of(change.object_id)
         if namespace not in self._batchers:
             self._batchers[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
         return await self._batchers[namespace](change)
@@ -92,7 +92,7 @@ class Proposing:
 
     async def _propose(self, changes: Sequence[ObjectChange]) -> Outcomes:
         """What became of each. Raises what keeps all of them back."""
-        namespace = bytes(changes[0].object_id[:16])
+        namespace = namespace_of(changes[0].object_id)
         changes = await asyncio.gather(*(self._with_used(change) for change in changes))
         own: dict[bytes, Outcomes] = {}
         """By the digests of updates that were proposed here: others may have helped one through."""

@@ -10,7 +10,7 @@ from veil.channel.generations import in_channel, on_chain
 from veil.errors import Conflict
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Generation, ObjectId
+from veil.types import Generation, NamespaceId, ObjectId, namespace_of
 from veil.wire.objects import KINDS, same_template
 
 NAMESPACE = KINDS["Namespace"]
@@ -66,18 +66,18 @@ class Settling:
         """Delete an object on the chain, which first has to know all of its generations."""
         seen, anchored = self._projection.object(kind, object_id), self._projection.anchored_object(kind, object_id)
         if kind == NAMESPACE:
-            await self._empty(object_id[:16])
+            await self._empty(namespace_of(object_id))
         elif seen is not None and seen != anchored:
             expected = await self.settle(seen)
         await self._chain.delete_object(kind, object_id, expected)
 
-    async def _empty(self, namespace: bytes) -> None:
+    async def _empty(self, namespace: NamespaceId) -> None:
         """The registry counts the objects that it knows. Raises Conflict when there are others."""
-        inside = [row for row in self._projection.objects() if row.object_id[:16] == namespace and row.kind != NAMESPACE]
+        inside = [row for row in self._projection.objects() if namespace_of(row.object_id) == namespace and row.kind != NAMESPACE]
         if inside:
             raise Conflict(f"namespace 0x{namespace.hex()} has {len(inside)} objects", hint="delete its objects first")
         for row in self._projection.objects_behind():
-            if row.object_id[:16] == namespace:
+            if namespace_of(row.object_id) == namespace:
                 await self.delete_hidden(row)
 
     async def delete_hidden(self, row: ObjectRow) -> None:

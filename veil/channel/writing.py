@@ -12,7 +12,7 @@ from veil.channel.remarks import remark
 from veil.channel.settling import Settling
 from veil.store.envelopes import leaves_data_behind
 from veil.store.projection import Projection
-from veil.types import Generation, ObjectId
+from veil.types import Generation, ObjectId, namespace_of
 from veil.wire.channel import LEDGER_ROWS_MAX
 from veil.wire.objects import KINDS
 
@@ -64,7 +64,7 @@ class Writing:
 
     async def _obstacle(self, kind: int, object_id: ObjectId, finalizers: int) -> str:
         """Why this change belongs on the chain; empty when it does not."""
-        anchored, ledger = self._projection.anchored_object(kind, object_id), self._ledgers.of(object_id[:16])
+        anchored, ledger = self._projection.anchored_object(kind, object_id), self._ledgers.of(namespace_of(object_id))
         if kind in WITH_FINALIZERS:
             held = (await self._chain.object_state(kind, object_id)).finalizers if anchored is not None else 0
             if finalizers != held:

@@ -15,7 +15,7 @@ from veil.datasets.rules import Dataset
 from veil.datasets.site import DatasetSite
 from veil.errors import ImageUnavailable
 from veil.runtime.images.reference import parse_reference
-from veil.types import Clock, ObjectId
+from veil.types import Clock, ObjectId, namespace_of
 from veil.wire.needs import MachineNeeds
 from veil.wire.site_rules import SiteRefusal, SiteRule
 
@@ -77,7 +77,7 @@ class DatasetAdmission:
         if terms.knows_image(program.digests):
             return None
         if digest and terms.dataset.signers:
-            verdict = self.images.verdict(program, terms.dataset.signers, None, own=own, namespace_id=workload[:16])
+            verdict = self.images.verdict(program, terms.dataset.signers, None, own=own, namespace_id=namespace_of(workload))
             if verdict is None:
                 return SiteRule.RULES_PENDING
             if verdict.signer is None and not self.images.can_verify:

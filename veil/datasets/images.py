@@ -11,6 +11,7 @@ from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.ports import Runtime
 from veil.signatures.signers import ImageSigner
 from veil.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
+from veil.types import NamespaceId
 
 TAGS_MAX = 256
 """How many tags the node remembers the digests of."""
@@ -50,7 +51,7 @@ class DatasetImages:
         login: RegistryLogin | None,
         *,
         own: bool,
-        namespace_id: bytes,
+        namespace_id: NamespaceId,
     ) -> SignatureVerdict | None:
         """Returns which of ``signers`` has signed the program's image; None while that is being found out."""
         return self._verifier.known(ImageToVerify(program.image, program.digest, login, own, namespace_id), signers)

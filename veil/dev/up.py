@@ -29,7 +29,7 @@ from veil.runtime.images.busybox import build_busybox
 from veil.types import Address, Secret
 from veil.wire.dealers import ONE_DEALER
 from veil.wire.nodes import prove_possession
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 
 FUNDS_ETHER = 1000
@@ -235,7 +235,7 @@ async def _namespace(record: ClusterRecord, members: list[_Member]) -> None:
         await api.create(CORE_NAMESPACES, namespace)
     chain = RegistryChain(record.rpc_url, Address(record.contract), home.operator)
     await chain.start()
-    half = object_id("default", "")[:16]
+    half = namespace_id("default")
     for other in members[1:]:
         await chain.set_access(half, other.operator.address, Right.WRITE)
     await chain.close()

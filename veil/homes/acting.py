@@ -16,9 +16,9 @@ from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Member, Mesh, PeerState
 from veil.mesh.swim.roster import accusers_for_death
 from veil.store.projection import Projection
-from veil.types import Clock, Obj, PeerId
+from veil.types import Clock, NamespaceId, Obj, PeerId, namespace_of
 from veil.wire.compatibility import ReleaseFeature
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, namespace_id
 from veil.wire.presence import knows
 
 UNHEARD_MAX_S = 60.0
@@ -33,8 +33,7 @@ class _Acting(NamedTuple):
 class ActingHome:
     """Answers which home node acts for a namespace, and since when. A node has one, and :meth:`sync` is level-triggered.
 
-    ``namespace`` is the 16 bytes with which the ids of a namespace's objects begin. ``on_change`` is called when this node acts
-    for other namespaces than before.
+    ``on_change`` is called when this node acts for other namespaces than before.
     """
 
     def __init__(self, mesh: Mesh, projection: Projection, clock: Clock, on_change: Callable[[], None] = lambda: None) -> None:
@@ -42,13 +41,13 @@ class ActingHome:
         self._projection = projection
         self._clock = clock
         self._on_change = on_change
-        self._seen: dict[bytes, _Acting] = {}
+        self._seen: dict[NamespaceId, _Acting] = {}
         """What the last :meth:`sync` found, by namespace."""
         self._unheard_since_s: dict[PeerId, float] = {}
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
         """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
 
-    def of(self, namespace: bytes, needs: ReleaseFeature | None = None) -> PeerId | None:
+    def of(self, namespace: NamespaceId, needs: ReleaseFeature | None = None) -> PeerId | None:
         """Returns the home node that acts now; None while none is alive that has the feature ``needs``."""
         return self.among(self._projection.namespace(namespace).homes, needs)
 
@@ -68,14 +67,14 @@ class ActingHome:
                 return peer
         return None
 
-    def since_s(self, namespace: bytes) -> float | None:
+    def since_s(self, namespace: NamespaceId) -> float | None:
         """Returns when :meth:`sync` first saw the node act that acts now, by the monotonic clock; None until it has."""
         seen, peer = self._seen.get(namespace), self.of(namespace)
         return seen.since_s if seen is not None and peer is not None and seen.peer == peer else None
 
     def acts(self, name: str, needs: ReleaseFeature | None = None) -> bool:
         """True if this node acts now for the namespace that is called ``name``."""
-        return self.of(object_id(name, "")[:16], needs) == self._mesh.peer_id
+        return self.of(namespace_id(name), needs) == self._mesh.peer_id
 
     def acts_on(self, obj: Obj) -> bool:
         """True if this node can read ``obj``, acts for its namespace, and has called ``on_change`` since it began to.
@@ -83,19 +82,22 @@ class ActingHome:
         So a watch that is filtered by this lists again before it gets any change of the namespace.
         """
         name = obj["metadata"].get("namespace", "")
-        return not withheld_from(obj) and self.acts(name) and self.since_s(object_id(name, "")[:16]) is not None
+        return not withheld_from(obj) and self.acts(name) and self.since_s(namespace_id(name)) is not None
 
     async def sync(self) -> None:
         """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
         now_s, before = self._clock.monotonic_s(), self._ours()
         self._note_unheard(now_s)
-        acting = {row.object_id[:16]: self.of(row.object_id[:16]) for row in self._projection.objects(KINDS["Namespace"])}
+        acting = {
+            namespace_of(row.object_id): self.of(namespace_of(row.object_id))
+            for row in self._projection.objects(KINDS["Namespace"])
+        }
         kept = {namespace: seen for namespace, seen in self._seen.items() if seen.peer == acting.get(namespace)}
         self._seen = {namespace: kept.get(namespace, _Acting(peer, now_s)) for namespace, peer in acting.items()}
         if self._ours() != before:
             self._on_change()
 
-    def _ours(self) -> set[bytes]:
+    def _ours(self) -> set[NamespaceId]:
         return {namespace for namespace, seen in self._seen.items() if seen.peer == self._mesh.peer_id}
 
     def _note_unheard(self, now_s: float) -> None:

@@ -13,14 +13,14 @@ from veil.datasets.rules import Dataset
 from veil.datasets.site import DatasetFiles, DatasetSite, bypass
 from veil.errors import NotFound
 from veil.node.view import NodeView
-from veil.types import Clock, ClusterId, ObjectId
+from veil.types import Clock, ClusterId, ObjectId, namespace_of
 from veil.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 
 
 def facts_of(view: NodeView, owns: Callable[[ObjectId], bool]) -> WorkloadFacts:
     """Returns what the node's copy of the chain says of workloads."""
     return WorkloadFacts(
-        owners=lambda workload: view.access.confirmed_owners(workload[:16]),
+        owners=lambda workload: view.access.confirmed_owners(namespace_of(workload)),
         called=lambda workload: "/".join(view.names(workload)),
         is_own=owns,
     )

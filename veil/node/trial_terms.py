@@ -8,7 +8,7 @@ from veil.placement.rules.company import strangers_of
 from veil.placement.rules.eligibility import selected
 from veil.types import PeerId
 from veil.wire.datasets import dataset_digests
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 
 
 class ClusterTerms:
@@ -19,7 +19,7 @@ class ClusterTerms:
         self._peer = peer
 
     def hears(self, namespace: str) -> bool:
-        return reads(self._view.access.parties(self._peer, object_id(namespace, "")[:16]), Content.PLACES)
+        return reads(self._view.access.parties(self._peer, namespace_id(namespace)), Content.PLACES)
 
     def eligible_count(self, trial: ObjectParts) -> int:
         return len(self._eligible(trial))

@@ -13,7 +13,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.store.rows import Announced, LogRow, NodeRows, ObjectRow
 from veil.store.weakening import limits_in
-from veil.types import ObjectId, PeerId, Term
+from veil.types import ObjectId, PeerId, Term, namespace_of
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of, version_text
 from veil.wire.nodes import KeyEpoch
@@ -96,11 +96,11 @@ class NodeView:
         return self._projection.with_annex(envelope)
 
     def decision_limit(self, object_id: ObjectId) -> int:
-        return self._projection.decision_limit(object_id[:16])
+        return self._projection.decision_limit(namespace_of(object_id))
 
     def asker(self, object_id: ObjectId) -> Asker:
         """Names organisations only where all members count them: older ones would draw other candidates."""
-        accounts = self.access.confirmed_owners(object_id[:16])
+        accounts = self.access.confirmed_owners(namespace_of(object_id))
         waiting = {row.key.decode() for row in self._projection.notices() if row.what is Announced.ASK_FREELY}
         free = not (accounts - waiting).isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
         counted = accounts if compatibility.ORGANISATIONS.is_in(self.policy().least_version) else ()
@@ -128,4 +128,4 @@ class NodeView:
         """Returns the home nodes; None while the registry names none, which the namespace's creator is about to do."""
         row = self._projection.object(KINDS["Workload"], object_id)
         known = row is not None and envelope_of(row) is not None
-        return (self._projection.namespace(object_id[:16]).homes or None) if known else None
+        return (self._projection.namespace(namespace_of(object_id)).homes or None) if known else None

@@ -9,7 +9,7 @@ from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.store.rows import DeletedRow
-from veil.types import Digest, ObjectId, PeerId, Secret
+from veil.types import Digest, ObjectId, PeerId, Secret, namespace_of
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart, read_envelope
 from veil.wire.sealed import home_key, open_part, part_of
@@ -130,7 +130,7 @@ class Contents:
         return not homes or self._identity.peer_id in homes
 
     def _homes(self, envelope: Envelope) -> tuple[PeerId, ...]:
-        return self._projection.namespace(envelope.object_id[:16]).homes
+        return self._projection.namespace(namespace_of(envelope.object_id)).homes
 
     def _named(self, envelope: Envelope, digest: Digest) -> _Named:
         return _Named(envelope.object_id, self._projection.life(envelope.object_id).name, digest)

@@ -26,7 +26,7 @@ from veil.store.envelopes import demand_in, envelope_of
 from veil.store.journal import Binding
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Digest, Epoch, Generation, ObjectId
+from veil.types import Digest, Epoch, Generation, ObjectId, namespace_of
 from veil.wire.codec import decode, sha256
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, SealedPart, demand_id, encode_envelope
 from veil.wire.sealed import part_of
@@ -145,7 +145,10 @@ class Demands:
         if (demand := demand_in(row)) is None:
             return False
         of = ObjectId(demand.object_id)
-        return self._projection.object(WORKLOAD, of) is None and self._acting.of(row.object_id[:16]) == self._identity.peer_id
+        return (
+            self._projection.object(WORKLOAD, of) is None
+            and self._acting.of(namespace_of(row.object_id)) == self._identity.peer_id
+        )
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
         """Makes the demands that ``epochs`` (the active and the next) lack, where this node acts; returns how many.

@@ -14,7 +14,7 @@ from veil.errors import ConfigInvalid
 from veil.identity import parse_peer_id, peer_id_text
 from veil.store.projection import Projection
 from veil.types import Address, Obj, PeerId
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 
 _RIGHTS = (("editors", Right.WRITE), ("viewers", Right.VIEW))
 
@@ -28,7 +28,7 @@ class Namespaces:
 
     def homes(self, name: str) -> tuple[PeerId, ...]:
         """Returns the namespace's home nodes as the registry has them."""
-        return self._projection.namespace(object_id(name, "")[:16]).homes
+        return self._projection.namespace(namespace_id(name)).homes
 
     def check(self, spec: Obj) -> None:
         """Raises ConfigInvalid for a home node that the registry would not take."""
@@ -44,7 +44,7 @@ class Namespaces:
 
         Rights that were given otherwise stay: only what the spec of ``before`` named is taken back.
         """
-        half = object_id(name, "")[:16]
+        half = namespace_id(name)
         if (homes := _homes(spec)) != self.homes(name):
             await self._chain.set_home_peers(half, homes)
         wanted = _rights(spec)

@@ -37,7 +37,7 @@ from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES
 from veil.store.writer import NODE
-from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, rfc3339
+from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, namespace_of, rfc3339
 from veil.wire.codec import Message, decode
 from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.images import EVERY_IMAGE, ImageList
@@ -261,7 +261,7 @@ class ChainReader:
         """Returns a Namespace's home nodes as the registry names them, which may be others than its object wishes."""
         if row.kind != KINDS["Namespace"]:
             return []
-        return [peer_id_text(peer) for peer in self._projection.namespace(row.object_id[:16]).homes]
+        return [peer_id_text(peer) for peer in self._projection.namespace(namespace_of(row.object_id)).homes]
 
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
         body, resources, template, record, complete = None, None, None, None, True

@@ -17,7 +17,7 @@ from veil.store.envelopes import demand_in, envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Clock, Digest, Epoch, Obj, PeerId, rfc3339
+from veil.types import Clock, Digest, Epoch, Obj, PeerId, namespace_of, rfc3339
 from veil.wire.objects import KINDS, Envelope, demand_id
 
 CONDITION = "UnderReplicated"
@@ -54,7 +54,7 @@ class Replication:
         acting = cache(self._acting.among)
         for row in rows:
             envelope = envelope_of(row)
-            homes = self._projection.namespace(row.object_id[:16]).homes
+            homes = self._projection.namespace(namespace_of(row.object_id)).homes
             if envelope is not None and acting(homes) == self._mesh.peer_id:
                 mine.append((envelope, homes, self._digests(row, envelope, epochs)))
         wanted = {digest for _, _, digests in mine for digest in digests}

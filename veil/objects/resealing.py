@@ -18,7 +18,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Digest, Obj, ObjectId, PeerId
+from veil.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.wire import compatibility
 from veil.wire.objects import KINDS
 
@@ -69,7 +69,7 @@ class Resealing:
         Finished work gets none: it would run again.
         """
         envelope = envelope_of(row)
-        if envelope is None or not envelope.template or self._acting.of(row.object_id[:16]) != self._mesh.peer_id:
+        if envelope is None or not envelope.template or self._acting.of(namespace_of(row.object_id)) != self._mesh.peer_id:
             return
         live = self._store.find("Workload", envelope.namespace, envelope.name)
         template = live["spec"].get("template") if live is not None else None
@@ -89,7 +89,7 @@ class Resealing:
             await self._apply(Admitted.of({**live, "spec": {**live["spec"], "template": whole}}), live)
 
     async def _look(self, row: ObjectRow) -> None:
-        envelope, homes = envelope_of(row), self._projection.namespace(row.object_id[:16]).homes
+        envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
         if envelope is None or self._mesh.peer_id not in homes:
             return
         sealed = Digest(envelope.template)

@@ -35,7 +35,7 @@ from veil.placement.rules.eligibility import anchored, anchored_demand
 from veil.placement.rules.marks import is_marked, open_mark, read_parts
 from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
-from veil.types import Digest, ObjectId, PeerId, Shard, Term
+from veil.types import Digest, ObjectId, PeerId, Shard, Term, namespace_of
 from veil.wire.codec import sha256
 from veil.wire.merkle import leaf_hash, root_of
 from veil.wire.placement.marks import MarkTranscript
@@ -237,7 +237,7 @@ def _takeover(case: _Case) -> Result | None:
     if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
     place = takeover.places[opened.replicas.index(leaf.replica)]
-    if not leaf_is_appended(local, place) or place.leaf.object_id[:16] != leaf.object_id[:16]:
+    if not leaf_is_appended(local, place) or namespace_of(place.leaf.object_id) != namespace_of(leaf.object_id):
         return Result("takeover", CheckState.LIE, "the place is not in the log, or is of another namespace", (coordinator,))
     message = f"it took over its node's place of append {place.shard}-{place.sequence}, without a decision"
     if not takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id)):  # its owner may have changed or deleted it since

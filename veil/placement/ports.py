@@ -13,7 +13,7 @@ from veil.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator
 from veil.objects.padded import LatePads
 from veil.store.journal import Binding, SpentRound
 from veil.store.rows import LogRow, NodeRows, ObjectRow
-from veil.types import Address, Digest, Epoch, Figures, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Term
+from veil.types import Address, Digest, Epoch, Figures, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, RoundId, Term
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import Envelope
 from veil.wire.placement.rounds import AnyBound, InstanceStatus
@@ -136,7 +136,7 @@ class SpentRounds(Protocol):
         """Returns rounds of ``epoch`` that were spent with ``candidate`` in them."""
         ...
 
-    def of_namespace(self, epoch: Epoch, namespace: bytes) -> int:
+    def of_namespace(self, epoch: Epoch, namespace: NamespaceId) -> int:
         """Returns rounds of ``epoch`` that were spent for workloads of ``namespace`` (16 bytes)."""
         ...
 

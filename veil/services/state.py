@@ -6,6 +6,7 @@ import msgspec
 
 from veil.durable import replacing
 from veil.services.routes import GatewayState
+from veil.types import NamespaceId
 from veil.wire.network_policies import Protocol
 
 STATE = "services.json"
@@ -113,7 +114,7 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     """A namespace that has Instances here."""
 
     name: str
-    id: bytes
+    id: NamespaceId
     """The namespace's id has 16 bytes, as in the registry."""
     homes: tuple[bytes, ...] = ()
     ticket: bytes = b""

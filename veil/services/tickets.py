@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection
 
 from veil.errors import Forbidden
 from veil.identity import Identity
-from veil.types import ClusterId, PeerId
+from veil.types import ClusterId, NamespaceId, PeerId, namespace_of
 from veil.wire.codec import decode
 from veil.wire.peers.services import OPEN_MAX_BYTES, ServiceOpen, ServiceTicket
 from veil.wire.signed import Signed, open_signed, sign
@@ -19,7 +19,7 @@ CLOCKS_S = 120
 """How far the clocks of two nodes may be apart."""
 
 
-def give(home: Identity, cluster: ClusterId, namespace: bytes, peer: PeerId, now_s: float) -> Signed:
+def give(home: Identity, cluster: ClusterId, namespace: NamespaceId, peer: PeerId, now_s: float) -> Signed:
     """Returns a ticket for ``peer``, which runs an Instance of ``namespace`` (16 bytes)."""
     until_s = (int(now_s) // STEP_S + 1) * STEP_S + TICKET_S
     return sign(home, cluster, ServiceTicket(namespace=namespace, peer=peer, until_s=until_s))
@@ -32,7 +32,7 @@ def check(
     me: PeerId,
     now_s: float,
     members: Collection[PeerId],
-    homes: Callable[[bytes], Collection[PeerId]],
+    homes: Callable[[NamespaceId], Collection[PeerId]],
 ) -> tuple[PeerId, ServiceOpen]:
     """Returns the member that asks, which has a ticket of its own, and what it asks for.
 
@@ -49,6 +49,6 @@ def check(
         raise Forbidden("it was signed for another node, or at another time")
     if PeerId(asked.ticket.signer) not in homes(ticket.namespace):
         raise Forbidden("the ticket's signer is not a home node of its namespace")
-    if ticket.peer != signed.signer or ticket.namespace != asked.object_id[:16] or ticket.until_s < now_s:
+    if ticket.peer != signed.signer or ticket.namespace != namespace_of(asked.object_id) or ticket.until_s < now_s:
         raise Forbidden("the ticket is for another node or namespace, or has expired")
     return PeerId(signed.signer), asked

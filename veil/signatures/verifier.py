@@ -16,7 +16,7 @@ from veil.signatures.signers import ImageSigner
 from veil.signatures.stored import signatures_of
 from veil.signatures.verified import VerifiedImages
 from veil.slots import NamespaceSlots
-from veil.types import Clock
+from veil.types import NO_NAMESPACE, Clock, NamespaceId
 
 log = logging.getLogger(__name__)
 
@@ -44,7 +44,7 @@ class ImageToVerify(NamedTuple):
     """The workload's own."""
     own: bool = False
     """True for a namespace of this node's operator, which has the operator's registries and logins."""
-    namespace_id: bytes = b""
+    namespace_id: NamespaceId = NO_NAMESPACE
     """The namespace in whose turn it is verified."""
 
 

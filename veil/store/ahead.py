@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from veil.store.rows import ObjectRow
-from veil.types import Address, ObjectId
+from veil.types import Address, NamespaceId, ObjectId, namespace_object_id, namespace_of
 from veil.wire.objects import KINDS
 
 Key = tuple[int, ObjectId]
@@ -39,7 +39,9 @@ class Ahead:
         row = self._rows.get(key)
         return row.generation if row else 0
 
-    def look(self, anchored: Mapping[Key, ObjectRow], ended: Mapping[Key, int], awaits_owner: Callable[[bytes], bool]) -> None:
+    def look(
+        self, anchored: Mapping[Key, ObjectRow], ended: Mapping[Key, int], awaits_owner: Callable[[NamespaceId], bool]
+    ) -> None:
         """Find out what counts beside the chain's objects and the last generations of those that it deleted."""
         self.shown = {
             key: self._as_shown(row, anchored, awaits_owner)
@@ -48,14 +50,14 @@ class Ahead:
         }
 
     def _as_shown(
-        self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], awaits_owner: Callable[[bytes], bool]
+        self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], awaits_owner: Callable[[NamespaceId], bool]
     ) -> ObjectRow | None:
         """An object is whose the chain says; one that it does not know is the namespace's owner's, once that has agreed."""
-        space = anchored.get((NAMESPACE, ObjectId(row.object_id[:16] + bytes(16))))
+        space = anchored.get((NAMESPACE, namespace_object_id(namespace_of(row.object_id))))
         if not row.envelope or space is None:
             return None
         before = anchored.get((row.kind, row.object_id))
-        is_nobodys = before is None and awaits_owner(row.object_id[:16])
+        is_nobodys = before is None and awaits_owner(namespace_of(row.object_id))
         return replace(row, owner=Address("") if is_nobodys else (before or space).owner)
 
 

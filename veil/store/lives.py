@@ -9,6 +9,7 @@ from dataclasses import astuple, dataclass
 
 from veil.store.rows import ObjectRow
 from veil.store.tables import DELETED, LIVES, Row, Tables
+from veil.types import namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import sha256
 from veil.wire.policy import least_version_in
@@ -54,7 +55,7 @@ def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
     """Begins the life of a Namespace. Another owner's held data ends here: its folders are named by nothing."""
     if created.generation == 1 or not _marks_lives(tables):
         return
-    namespace = created.object_id[:16]
+    namespace = namespace_of(created.object_id)
     name = sha256(b"veil/life.1" + created.generation.to_bytes(8, "big") + created.envelope)
     last, held = life_from(tables.read(LIVES, namespace)), tables.scan(DELETED, _INSIDE, namespace)
     if _last_owners(held) == {created.owner}:

@@ -5,7 +5,7 @@ from typing import Protocol
 
 from veil.store.envelopes import envelope_of
 from veil.store.rows import NodeRow, ObjectRow
-from veil.types import ObjectId
+from veil.types import ObjectId, namespace_object_id, namespace_of
 from veil.wire.objects import KINDS, Envelope
 
 
@@ -20,7 +20,7 @@ def organisations_for(chain: _Chain, workload: Envelope, *, before: float = floa
     """
     if workload.organisations:
         return workload.organisations
-    row = chain.object(KINDS["Namespace"], ObjectId(workload.object_id[:16] + bytes(16)))
+    row = chain.object(KINDS["Namespace"], namespace_object_id(namespace_of(workload.object_id)))
     namespace = envelope_of(row) if row is not None and row.block < before else None
     return namespace.organisations if namespace is not None else ()
 

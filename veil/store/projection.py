@@ -62,7 +62,7 @@ from veil.store.tables import (
     Tables,
 )
 from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
-from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, Term
+from veil.types import Address, ClusterId, Digest, NamespaceId, ObjectId, PeerId, Term, namespace_of
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of
 from veil.wire.objects import Annex, Envelope
@@ -73,7 +73,7 @@ LATEST = "latest"
 EMPTY_ACCUMULATOR = bytes(24)
 """The registry's hash chain before its first event."""
 
-EVERY_NAMESPACE = bytes(16)
+EVERY_NAMESPACE = NamespaceId(bytes(16))
 """The key of the default decision limit, for namespaces that have none of their own."""
 
 _PASSING = {BLOCKS.name, TERMS.name, "finality"}
@@ -329,7 +329,7 @@ class Projection:
 
     # namespaces
 
-    def namespace(self, namespace: bytes) -> NamespaceRow:
+    def namespace(self, namespace: NamespaceId) -> NamespaceRow:
         """What the registry says of ``namespace`` (16 bytes) beside its object, whether that is there or not."""
 
         def read() -> NamespaceRow:
@@ -340,18 +340,18 @@ class Projection:
 
     def life(self, of: bytes) -> NamespaceLife:
         """Returns the present or last life of the namespace with which the id ``of`` begins."""
-        return self._once(LIVES.name, of[:16], lambda: life_from(self._tables.read(LIVES, of[:16])))
+        return self._once(LIVES.name, namespace_of(of), lambda: life_from(self._tables.read(LIVES, namespace_of(of))))
 
-    def decision_limit(self, namespace: bytes) -> int:
+    def decision_limit(self, namespace: NamespaceId) -> int:
         """Decisions of one key epoch that ``namespace`` may use: its own limit, else everybody's; 0 for none."""
         return self.namespace(namespace).decision_limit or self.namespace(EVERY_NAMESPACE).decision_limit
 
-    def rights(self, namespace: bytes, owner: Address, account: Address) -> int:
+    def rights(self, namespace: NamespaceId, owner: Address, account: Address) -> int:
         """What ``owner`` lets ``account`` do, a :class:`veil.chain.records.Right`."""
         row = self._tables.read(RIGHTS, namespace, owner, account)
         return row[3] if row else 0
 
-    def rights_given(self, namespace: bytes, owner: Address) -> dict[Address, int]:
+    def rights_given(self, namespace: NamespaceId, owner: Address) -> dict[Address, int]:
         """What ``owner`` lets whom do, those without any left out."""
         rows = self._tables.scan(RIGHTS, "namespace = ? AND owner = ? AND rights != 0", namespace, owner)
         return {row[2]: row[3] for row in rows}

@@ -6,7 +6,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any, TypeVar
 
-from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
+from veil.types import Address, Digest, Epoch, Generation, NamespaceId, ObjectId, PeerId, Shard, Term
 from veil.wire.nodes import NodeInfo
 
 T = TypeVar("T")
@@ -145,7 +145,7 @@ class NamespaceRow:
     home nodes nor given a right since. Until then the namespace gets nothing that nodes grant to that owner.
     """
 
-    namespace: bytes
+    namespace: NamespaceId
     homes: tuple[PeerId, ...] = ()
     decision_limit: int = 0
     awaits_owner: bool = False

@@ -38,7 +38,7 @@ from veil.store.tables import (
     Tables,
 )
 from veil.store.terms import is_hour, term_of
-from veil.types import Address, Digest, ObjectId, PeerId, Term
+from veil.types import Address, Digest, NamespaceId, ObjectId, PeerId, Term, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.names import is_node_name
 from veil.wire.nodes import NodeInfo, labels_digest
@@ -212,7 +212,7 @@ class Writer:
             self._tables.write(DELETED, (deleted.kind, deleted.object_id, deleted.envelope, at_s, ""), block=self._block)
         if deleted.kind == KINDS["Namespace"]:
             inside = "namespace_owner = '' AND substr(object_id, 1, 16) = ?"
-            for row in self._tables.scan(DELETED, inside, deleted.object_id[:16]):
+            for row in self._tables.scan(DELETED, inside, namespace_of(deleted.object_id)):
                 self._tables.write(DELETED, (*row[:-1], deleted.owner), block=self._block)
 
     def node(self, peer: PeerId) -> NodeRow | None:
@@ -228,7 +228,7 @@ class Writer:
             self._begins(NODE, row.peer)
         self._tables.write(NODES, (row.peer, *state, row.vouched, row.vouched_by, former), block=self._block)
 
-    def namespace(self, namespace: bytes) -> NamespaceRow:
+    def namespace(self, namespace: NamespaceId) -> NamespaceRow:
         row = self._tables.read(NAMESPACES, namespace)
         return namespace_from(row) if row else NamespaceRow(namespace=namespace)
 
@@ -249,11 +249,11 @@ class Writer:
         held = self._tables.read(ROLES, role[1], account) if role else None
         return owner == account or bool(held and held[2])
 
-    def put_rights(self, namespace: bytes, owner: Address, account: Address, rights: int) -> None:
+    def put_rights(self, namespace: NamespaceId, owner: Address, account: Address, rights: int) -> None:
         """What ``owner`` lets ``account`` do, a :class:`veil.chain.records.Right`."""
         self._tables.write(RIGHTS, (namespace, owner, account, rights), block=self._block)
 
-    def end_rights(self, namespace: bytes) -> None:
+    def end_rights(self, namespace: NamespaceId) -> None:
         """Nobody has any that was given in ``namespace``."""
         for _, owner, account, rights in self._tables.scan(RIGHTS, "namespace = ?", namespace):
             if rights:

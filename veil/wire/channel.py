@@ -12,7 +12,7 @@ from msgspec import Meta
 
 from veil.wire.codec import Message
 from veil.wire.objects import ENVELOPE_MAX_BYTES
-from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
+from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 
 ROWS_MAX = 64
 """How many objects one update may have."""
@@ -64,7 +64,7 @@ class Row(Message, frozen=True, tag="veil/channel-row.1"):
 class Update(Message, frozen=True, tag="veil/channel-update.1"):
     """Describes the next step of one namespace's ledger."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     number: UInt
     before: OptionalDigest
     """Digest of the update before; empty for the first."""
@@ -98,7 +98,7 @@ class ReceiptAnswer(Message, frozen=True, tag="veil/channel-verdict.1"):
 class LedgerHead(Message, frozen=True, tag="veil/channel-head.1"):
     """Says where one ledger ends. It is a leaf under an anchor."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     number: UInt
     update: Bytes32
 
@@ -119,7 +119,7 @@ class HeadsAnswer(Message, frozen=True, tag="veil/channel-heads-answer.1"):
 class LedgerQuestion(Message, frozen=True, tag="veil/channel-ledger-question.1"):
     """Asks for the ledger of a namespace, a page at a time."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     after: Annotated[bytes, Meta(max_length=33)] = b""
     """Kind and id of the last object of the page before; empty for the first page."""
 

@@ -13,7 +13,7 @@ from msgspec import Meta, field
 from msgspec.structs import replace
 
 from veil.errors import LimitExceeded, WireInvalid
-from veil.types import Figures, ObjectId
+from veil.types import Figures, NamespaceId, ObjectId, namespace_of
 from veil.wire.affinity import NodeAffinity
 from veil.wire.apart import APART_RULES_MAX, Apart
 from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode, fields_of
@@ -84,6 +84,11 @@ def object_id(namespace: str, name: str) -> ObjectId:
         hashlib.sha256(b"veil/namespace.1" + namespace.encode()).digest()[:16]
         + (hashlib.sha256(b"veil/name.1" + name.encode()).digest()[:16] if name else bytes(16))
     )
+
+
+def namespace_id(name: str) -> NamespaceId:
+    """Returns the id of the namespace that is called ``name``."""
+    return namespace_of(object_id(name, ""))
 
 
 class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
@@ -318,7 +323,7 @@ class DemandEnvelope(Message, frozen=True, tag="veil/demand-envelope.2"):
 def demand_id(of: ObjectId, epoch: int) -> ObjectId:
     """Returns the id of the demand of ``of`` in ``epoch``: in the same namespace half, so that the same people may write it."""
     tail = hashlib.sha256(b"veil/demand-id.1" + of + epoch.to_bytes(8, "big")).digest()[:16]
-    return ObjectId(of[:16] + tail)
+    return ObjectId(namespace_of(of) + tail)
 
 
 def encode_envelope(envelope: Envelope | EnvelopeV4 | DemandEnvelope) -> bytes:

@@ -13,7 +13,7 @@ from veil.chain.administration import COMMITTEE_MAX, EPOCH_AHEAD_MAX, HOME_PEERS
 from veil.chain.ports import ChainEvent, NodeStatus
 from veil.chain.records import EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, role_address, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound, NotYet
-from veil.types import Address, Digest, Epoch, ObjectId, PeerId, Shard
+from veil.types import Address, Digest, Epoch, NamespaceId, PeerId, Shard, namespace_object_id
 from veil.wire.merkle import is_in
 from veil.wire.objects import KINDS
 
@@ -26,33 +26,33 @@ class FakeAdministration(FakeLiability):
 
     # namespaces
 
-    def _owner(self, state: State, namespace: bytes) -> Address:
+    def _owner(self, state: State, namespace: NamespaceId) -> Address:
         record = state.live_object(NAMESPACE, namespace + bytes(16))
         if self.ledger.acl and not state.owns(record.owner, self.operator):
             raise forbidden(f"{self.operator} does not own the namespace {namespace.hex()}")
         return record.owner
 
-    async def set_access(self, namespace: bytes, account: Address, rights: Right) -> None:
+    async def set_access(self, namespace: NamespaceId, account: Address, rights: Right) -> None:
         def change(state: State) -> list[ChainEvent]:
             state.rights[namespace, self._owner(state, namespace), account] = rights
             return [state.emit(lambda rv: ports.AccessChanged(rv=rv, namespace=namespace, account=account, rights=int(rights)))]
 
         self.ledger.write(change)
 
-    async def rights_of(self, namespace: bytes, account: Address) -> Right:
+    async def rights_of(self, namespace: NamespaceId, account: Address) -> Right:
         return self.ledger.read().rights_of(namespace, account)
 
-    async def set_namespace_owner(self, namespace: bytes, owner: Address) -> None:
+    async def set_namespace_owner(self, namespace: NamespaceId, owner: Address) -> None:
         if owner == NOBODY:
             raise InvalidInput("owner is zero")
         self._hand(namespace, owner, b"")
 
-    async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
+    async def set_namespace_owner_role(self, namespace: NamespaceId, role: bytes) -> None:
         if not any(role):
             raise InvalidInput("role is zero")
         self._hand(namespace, role_address(role), role)
 
-    def _hand(self, namespace: bytes, owner: Address, role: bytes) -> None:
+    def _hand(self, namespace: NamespaceId, owner: Address, role: bytes) -> None:
         def change(state: State) -> list[ChainEvent]:
             record = state.live_object(NAMESPACE, namespace + bytes(16))
             is_named = any(role_id(name) == role and who == self.operator for name, who in state.roles) or owner == self.operator
@@ -68,8 +68,8 @@ class FakeAdministration(FakeLiability):
 
         self.ledger.write(change)
 
-    def _change_owner(self, state: State, namespace: bytes, owner: Address, role: bytes) -> list[ChainEvent]:
-        object_id = ObjectId(namespace + bytes(16))
+    def _change_owner(self, state: State, namespace: NamespaceId, owner: Address, role: bytes) -> list[ChainEvent]:
+        object_id = namespace_object_id(namespace)
         state.objects[NAMESPACE, object_id] = replace(state.live_object(NAMESPACE, object_id), owner=owner)
         if role:
             state.owner_roles[owner] = role
@@ -80,17 +80,17 @@ class FakeAdministration(FakeLiability):
             events.append(state.emit(lambda rv: ports.HomePeersChanged(rv=rv, namespace=namespace, peers=())))
         return events
 
-    async def offered_owner(self, namespace: bytes) -> Address | None:
+    async def offered_owner(self, namespace: NamespaceId) -> Address | None:
         return self.ledger.read().offered_owners.get(namespace)
 
-    async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
+    async def namespace_owner(self, namespace: NamespaceId) -> NamespaceOwner:
         state = self.ledger.read()
         record = state.objects.get((NAMESPACE, namespace + bytes(16)))
         if record is None or not record.live:
             return NamespaceOwner(NOBODY)
         return NamespaceOwner(record.owner, state.owner_roles.get(record.owner, b""))
 
-    async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
+    async def set_home_peers(self, namespace: NamespaceId, peers: Sequence[PeerId]) -> None:
         if len(peers) > HOME_PEERS_MAX:
             raise LimitExceeded(f"{len(peers)} peers, HOME_PEERS_MAX is {HOME_PEERS_MAX}")
 
@@ -103,10 +103,10 @@ class FakeAdministration(FakeLiability):
 
         self.ledger.write(change)
 
-    async def home_peers_digest(self, namespace: bytes) -> Digest:
+    async def home_peers_digest(self, namespace: NamespaceId) -> Digest:
         return self.ledger.read().home_peers.get(namespace, NONE)
 
-    async def set_decision_limit(self, namespace: bytes, per_epoch: int) -> None:
+    async def set_decision_limit(self, namespace: NamespaceId, per_epoch: int) -> None:
         def change(state: State) -> list[ChainEvent]:
             self._role(state, "POLICY_ADMIN")
             state.decision_limits[namespace] = per_epoch
@@ -114,7 +114,7 @@ class FakeAdministration(FakeLiability):
 
         self.ledger.write(change)
 
-    async def decision_limit(self, namespace: bytes) -> int:
+    async def decision_limit(self, namespace: NamespaceId) -> int:
         limits = self.ledger.read().decision_limits
         return limits.get(namespace, 0) or limits.get(bytes(16), 0)
 

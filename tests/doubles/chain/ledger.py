@@ -23,7 +23,7 @@ from veil.chain.ports import (
 )
 from veil.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
 from veil.errors import ChainUnavailable, Conflict, Forbidden, InvalidInput, NotFound, Refused
-from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
+from veil.types import Address, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
 from veil.wire.objects import KINDS
 
 NAMESPACE = KINDS["Namespace"]
@@ -162,7 +162,7 @@ class State:
         role = self.owner_roles.get(owner)
         return owner == account or any(role_id(name) == role and who == account for name, who in self.roles)
 
-    def rights_of(self, namespace: bytes, account: Address) -> Right:
+    def rights_of(self, namespace: NamespaceId, account: Address) -> Right:
         record = self.objects.get((NAMESPACE, namespace + bytes(16)))
         if record is None or not record.live:
             return Right.NONE
@@ -180,7 +180,7 @@ class State:
         bond = self.bond(peer)
         self.bonds[peer] = replace(bond, disputes=bond.disputes + step)
 
-    def end_rights(self, namespace: bytes, by: Address) -> ChainEvent:
+    def end_rights(self, namespace: NamespaceId, by: Address) -> ChainEvent:
         """Nothing that was given in ``namespace`` counts any more."""
         self.rights = {key: rights for key, rights in self.rights.items() if key[0] != namespace}
         return self.emit(lambda rv: RightsEnded(rv=rv, namespace=namespace, by=by))
@@ -188,7 +188,7 @@ class State:
     def end_operator_offer(self, peer: PeerId) -> list[ChainEvent]:
         return [self.other("OperatorOffered")] if self.offered_operators.pop(peer, None) else []
 
-    def end_owner_offer(self, namespace: bytes) -> list[ChainEvent]:
+    def end_owner_offer(self, namespace: NamespaceId) -> list[ChainEvent]:
         return [self.other("NamespaceOffered")] if self.offered_owners.pop(namespace, None) else []
 
     def organisation_of(self, account: Address) -> Address:

@@ -42,7 +42,7 @@ from veil.chain.ports import (
 from veil.chain.records import EpochDigests, ObjectState, Right
 from veil.errors import AlreadyExists, Conflict, HeadMismatch, InvalidInput, LimitExceeded
 from veil.identity import cluster_id
-from veil.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard
+from veil.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_object_id, namespace_of
 from veil.wire.merkle import is_in
 from veil.wire.objects import KINDS
 
@@ -151,21 +151,21 @@ class FakeChain(FakeAdministration):
     def _may_write(self, state: State, kind: int, object_id: ObjectId) -> None:
         if not self.ledger.acl:
             return
-        namespace = state.live_object(NAMESPACE, object_id[:16] + bytes(16))
+        namespace = state.live_object(NAMESPACE, namespace_object_id(namespace_of(object_id)))
         if state.owns(namespace.owner, self.operator):
             return
         needed = Right.EDIT if kind == KINDS["GitSource"] else Right.WRITE
-        if state.rights_of(object_id[:16], self.operator) & needed != needed or kind == NAMESPACE:
-            raise forbidden(f"{self.operator} may not write in the namespace {object_id[:16].hex()}")
+        if state.rights_of(namespace_of(object_id), self.operator) & needed != needed or kind == NAMESPACE:
+            raise forbidden(f"{self.operator} may not write in the namespace {namespace_of(object_id).hex()}")
 
     def _count(self, state: State, kind: int, object_id: ObjectId, step: int) -> None:
         """A namespace counts its live objects, so that it cannot be deleted from under them."""
         if kind == NAMESPACE or not self.ledger.acl:
             return
-        key = (NAMESPACE, object_id[:16] + bytes(16))
+        key = (NAMESPACE, namespace_object_id(namespace_of(object_id)))
         namespace = state.live_object(*key)
         if step > 0 and namespace.deleting:
-            raise Conflict(f"the namespace {object_id[:16].hex()} is being deleted", hint="wait until it is gone")
+            raise Conflict(f"the namespace {namespace_of(object_id).hex()} is being deleted", hint="wait until it is gone")
         state.objects[key] = replace(namespace, objects=namespace.objects + step)
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
@@ -176,7 +176,7 @@ class FakeChain(FakeAdministration):
             if record.deleting:
                 raise Conflict(f"object {object_id.hex()} is being deleted", hint="wait until it is gone")
             if record.objects:
-                raise Conflict(f"the namespace {object_id[:16].hex()} is not empty", hint="delete its objects first")
+                raise Conflict(f"the namespace {namespace_of(object_id).hex()} is not empty", hint="delete its objects first")
             if not record.finalizers:
                 return self._purge(state, kind, object_id, record)
             generation = next_generation(record)
@@ -200,10 +200,10 @@ class FakeChain(FakeAdministration):
     def _purge(self, state: State, kind: int, object_id: ObjectId, record: ObjectRecord) -> list[ChainEvent]:
         events = []
         if kind == NAMESPACE:
-            state.home_peers.pop(object_id[:16], None)
-            events += [*state.end_owner_offer(object_id[:16]), state.end_rights(object_id[:16], self.operator)]
+            state.home_peers.pop(namespace_of(object_id), None)
+            events += [*state.end_owner_offer(namespace_of(object_id)), state.end_rights(namespace_of(object_id), self.operator)]
         elif self.ledger.acl:
-            key = (NAMESPACE, object_id[:16] + bytes(16))
+            key = (NAMESPACE, namespace_object_id(namespace_of(object_id)))
             namespace = state.live_object(*key)
             state.objects[key] = replace(namespace, objects=namespace.objects - 1)
         generation = Generation(record.generation)

@@ -20,7 +20,7 @@ from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.ports import Runtime
 from veil.slots import NamespaceSlots
-from veil.types import Clock, Generation, ObjectId, ReplicaKey
+from veil.types import NO_NAMESPACE, Clock, Generation, NamespaceId, ObjectId, ReplicaKey
 
 log = logging.getLogger(__name__)
 
@@ -89,7 +89,7 @@ class ImageRequest(NamedTuple):
     old one."""
     own: bool = True
     """True if the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
-    namespace_id: bytes = b""
+    namespace_id: NamespaceId = NO_NAMESPACE
     """Namespaces share no pull: one would wait in the other's queue."""
 
 

@@ -20,7 +20,7 @@ from veil.chain.endpoints.rpc import LogEntry
 from veil.chain.ports import NODE_STATUSES, ChainEvent, RegistryHead
 from veil.chain.records import DisputeStatus
 from veil.errors import HeadMismatch
-from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
+from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_of
 
 DISPUTE_STATUSES = tuple(DisputeStatus)
 """The contract numbers the statuses in this order."""
@@ -183,7 +183,7 @@ def _placements(log: RawLog) -> ChainEvent:
 def _home_peers(log: RawLog) -> ChainEvent:
     start = _number(log, 0) // 32
     peers = tuple(PeerId(_word(log, start + 1 + index)) for index in range(_number(log, start)))
-    return ports.HomePeersChanged(rv=log.rv, namespace=log.topics[2][:16], peers=peers)
+    return ports.HomePeersChanged(rv=log.rv, namespace=namespace_of(log.topics[2]), peers=peers)
 
 
 def _epoch(log: RawLog) -> int:
@@ -213,15 +213,15 @@ _READERS: dict[str, Callable[[RawLog], ChainEvent]] = {
         rv=log.rv, operator=_address(log.topics[2]), organisation=_address(log.topics[3])
     ),
     "AccessChanged": lambda log: ports.AccessChanged(
-        rv=log.rv, namespace=log.topics[2][:16], account=_address(log.topics[3]), rights=_number(log, 0)
+        rv=log.rv, namespace=namespace_of(log.topics[2]), account=_address(log.topics[3]), rights=_number(log, 0)
     ),
-    "RightsEnded": lambda log: ports.RightsEnded(rv=log.rv, namespace=log.topics[2][:16], by=_address(log.topics[3])),
+    "RightsEnded": lambda log: ports.RightsEnded(rv=log.rv, namespace=namespace_of(log.topics[2]), by=_address(log.topics[3])),
     "RoleChanged": lambda log: ports.RoleChanged(
         rv=log.rv, role=log.topics[2], account=_address(log.topics[3]), held=bool(_number(log, 0))
     ),
     "HomePeersChanged": _home_peers,
     "DecisionLimitChanged": lambda log: ports.DecisionLimitChanged(
-        rv=log.rv, namespace=log.topics[2][:16], per_epoch=_number(log, 0)
+        rv=log.rv, namespace=namespace_of(log.topics[2]), per_epoch=_number(log, 0)
     ),
     "NodeLabelsChanged": lambda log: ports.NodeLabelsChanged(
         rv=log.rv, peer=PeerId(log.topics[2]), labels=Digest(_word(log, 0)), by=_address(log.topics[3])

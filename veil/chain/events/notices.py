@@ -14,7 +14,7 @@ from veil.store.projection import EVERY_NAMESPACE
 from veil.store.rows import Announced, NoticeRow
 from veil.store.weakening import meanwhile, notice_s, raises_limit, weakened
 from veil.store.writer import Writer
-from veil.types import Address
+from veil.types import Address, NamespaceId
 
 _ASK_FREELY_ID = role_id(ASK_FREELY)
 
@@ -28,7 +28,7 @@ def apply_due(writer: Writer, now_s: int) -> None:
         if row.what is Announced.POLICY:
             writer.put_policy(row.value)
         elif row.what is Announced.DECISION_LIMIT:
-            writer.put_namespace(replace(writer.namespace(row.key), decision_limit=int(row.value)))
+            writer.put_namespace(replace(writer.namespace(NamespaceId(row.key)), decision_limit=int(row.value)))
 
 
 def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
@@ -42,7 +42,7 @@ def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
     writer.put_policy(policy)
 
 
-def set_decision_limit(writer: Writer, namespace: bytes, limit: int, now_s: int) -> None:
+def set_decision_limit(writer: Writer, namespace: NamespaceId, limit: int, now_s: int) -> None:
     """A namespace without a limit of its own has everybody's."""
     row, everybodys, waits_s = writer.namespace(namespace), writer.namespace(EVERY_NAMESPACE).decision_limit, _notice_s(writer)
     writer.end_notice(Announced.DECISION_LIMIT, namespace)

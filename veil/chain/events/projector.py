@@ -56,7 +56,7 @@ from veil.identity import peer_id_text
 from veil.store.projection import Projection
 from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NodeRow, ObjectRow
 from veil.store.writer import Writer
-from veil.types import Address, ClusterId, Digest, Epoch, ObjectId, PeerId
+from veil.types import Address, ClusterId, Digest, Epoch, PeerId, namespace_object_id, namespace_of
 from veil.wire.codec import decode
 from veil.wire.nodes import NodeInfo, check_possession
 from veil.wire.objects import KINDS, same_template
@@ -162,7 +162,7 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
         case ObjectDeleted(kind=kind, object_id=object_id):
             writer.delete_object(kind, object_id)
             if kind == KINDS["Namespace"]:
-                writer.put_namespace(replace(writer.namespace(object_id[:16]), homes=(), awaits_owner=False))
+                writer.put_namespace(replace(writer.namespace(namespace_of(object_id)), homes=(), awaits_owner=False))
         case (
             NodeRegistered() | NodeInfoPublished() | NodeStatusChanged() | NodeMarkedDown() | NodeMarkedUp() | NodeLabelsChanged()
         ):
@@ -205,8 +205,8 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
 
 def _apply_ownership(event: NamespaceOwnerChanged | HomePeersChanged | AccessChanged | RightsEnded, writer: Writer) -> None:
     """A new owner has agreed once it has made a call itself: the hand-over, or one that only owners may make."""
-    namespace = event.object_id[:16] if isinstance(event, NamespaceOwnerChanged) else event.namespace
-    space = writer.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+    namespace = namespace_of(event.object_id) if isinstance(event, NamespaceOwnerChanged) else event.namespace
+    space = writer.object(KINDS["Namespace"], namespace_object_id(namespace))
     before = row = writer.namespace(namespace)
     match event:
         case NamespaceOwnerChanged(owner=owner, role=role):

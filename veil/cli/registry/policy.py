@@ -374,9 +374,9 @@ def limit(
 
 async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | None", directory: Path) -> int:
     from veil.store.projection import EVERY_NAMESPACE
-    from veil.wire.objects import object_id
+    from veil.wire.objects import namespace_id
 
-    where = object_id(namespace, "")[:16] if namespace else EVERY_NAMESPACE
+    where = namespace_id(namespace) if namespace else EVERY_NAMESPACE
     async with registry(directory, keystore) as chain:
         if decisions is not None:
             await chain.set_decision_limit(where, decisions)

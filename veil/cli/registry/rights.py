@@ -18,6 +18,7 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.transfer import transfer
 from veil.cli.registry.values import ADDRESS
+from veil.types import namespace_of
 
 if TYPE_CHECKING:
     from veil.chain.records import Right
@@ -53,8 +54,8 @@ def list_(namespace: str, output: str, directory: Path) -> None:
             space = projection.object(KINDS["Namespace"], where)
             if space is None:
                 raise NotFound(f"there is no namespace {namespace}", hint="see `veil get namespaces`")
-            given = projection.rights_given(where[:16], space.owner)
-            offered = await chain.offered_owner(where[:16])
+            given = projection.rights_given(namespace_of(where), space.owner)
+            offered = await chain.offered_owner(namespace_of(where))
             owners = {"owner": space.owner, **({"offeredTo": offered} if offered else {})}
             return {"namespace": namespace, **owners, "rights": {a: _names(Right(r)) for a, r in given.items()}}
 
@@ -114,9 +115,9 @@ async def _change(
     from veil.chain.records import Right
     from veil.errors import Conflict
     from veil.objects.naming import named
-    from veil.wire.objects import object_id
+    from veil.wire.objects import namespace_id
 
-    half, meant = object_id(namespace, "")[:16], Right(sum(Right[name.upper()] for name in set(names)))
+    half, meant = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
     with named(namespace):
         async with registry(directory, keystore) as chain:
             owner = await chain.namespace_owner(half)

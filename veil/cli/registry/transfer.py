@@ -21,6 +21,7 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.offers import accept_option, announce, check_accept_with
 from veil.cli.registry.values import ADDRESS
+from veil.types import NamespaceId
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
@@ -36,10 +37,10 @@ class _Transfer:
     role: str | None
 
     @property
-    def where(self) -> bytes:
-        from veil.wire.objects import object_id
+    def where(self) -> NamespaceId:
+        from veil.wire.objects import namespace_id
 
-        return object_id(self.namespace, "")[:16]
+        return namespace_id(self.namespace)
 
     @property
     def accepting(self) -> str:

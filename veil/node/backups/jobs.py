@@ -12,7 +12,7 @@ from veil.node.backups.ledger import sentence
 from veil.types import Clock, PeerId
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, decode_one_of, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupAnswer, BackupOrder, BackupStop
 
 log = logging.getLogger(__name__)
@@ -68,7 +68,7 @@ class BackupJobs:
 
     def _answer(self, sender: PeerId, asked: BackupOrder | BackupStop) -> BackupAnswer:
         try:
-            self._access.check(BACKUP, sender, object_id(asked.claim.namespace, "")[:16])
+            self._access.check(BACKUP, sender, namespace_id(asked.claim.namespace))
             if isinstance(asked, BackupStop):
                 return self._stop(asked)
             job = self._jobs.get((asked.claim.namespace, asked.id)) or self._start(sender, asked)

@@ -16,7 +16,7 @@ from veil.node.backups.directories import is_empty
 from veil.runtime.ports import ExecSession
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
-from veil.types import PeerId, ReplicaKey
+from veil.types import PeerId, ReplicaKey, namespace_of
 from veil.wire.claims import ClaimAddress, address_in, claim_name
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.backups import BackupOrder
@@ -134,10 +134,10 @@ class LocalClaims:
 
     async def stop_users(self, claim: ClaimAddress) -> None:
         """Removes the containers that have the claim; they start anew once it is released. Raises DeadlineExceeded."""
-        namespace = claim.owner_id[:16]
+        namespace = namespace_of(claim.owner_id)
 
         def are_held() -> bool:
-            is_ending = any(key.object_id[:16] == namespace for key in self._ending())
+            is_ending = any(key.namespace_id == namespace for key in self._ending())
             return not is_ending and not any(one.has_claims or one.keeps_claims for one in self.users(claim))
 
         try:

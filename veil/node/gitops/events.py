@@ -14,7 +14,7 @@ from veil.mesh.ports import Mesh
 from veil.store.objects import ObjectStore
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 from veil.wire.peers.sources import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
 
 log = logging.getLogger(__name__)
@@ -60,7 +60,7 @@ class EventsOfSources:
 
     async def fetch(self, namespace: str, peer: PeerId) -> None:
         """Keeps what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
-        question = encode(SourcesQuestion(namespace=object_id(namespace, "")[:16]))
+        question = encode(SourcesQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, SOURCE_EVENTS, question, deadline_s=ASK_DEADLINE_S), SourceEvents)
             events = [msgspec.json.decode(event, type=_Event) for event in answer.events]
@@ -77,7 +77,7 @@ class EventsOfSources:
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCE_EVENTS, sender, wanted)
         found = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]
-        found = [event for event in found if object_id(event["metadata"]["namespace"], "")[:16] == wanted]
+        found = [event for event in found if namespace_id(event["metadata"]["namespace"]) == wanted]
         newest = sorted(found, key=lambda event: str(event["lastTimestamp"]))[-EVENTS_MAX:]
         texts = [msgspec.json.encode(event) for event in newest]
         return encode(SourceEvents(events=tuple(text for text in texts if len(text) <= EVENT_MAX_BYTES)))

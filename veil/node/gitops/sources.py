@@ -17,9 +17,9 @@ from veil.manifest.git_sources import RECORDED
 from veil.mesh.ports import Mesh
 from veil.node.gitops.events import EventsOfSources
 from veil.store.objects import ObjectStore
-from veil.types import Obj, PeerId
+from veil.types import Obj, PeerId, namespace_of
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id, object_id
 from veil.wire.peers.sources import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 
 log = logging.getLogger(__name__)
@@ -44,7 +44,7 @@ class Sources:
     async def sync(self) -> None:
         """Asks the nodes that act for the namespaces of which this node is another home."""
         for name in {source["metadata"]["namespace"] for source in self._store.list("GitSource")}:
-            namespace = object_id(name, "")[:16]
+            namespace = namespace_id(name)
             peer = self._acting.of(namespace)
             if peer is not None and peer != self._mesh.peer_id and self._mesh.peer_id in self._access.homes(namespace):
                 await self._ask(name, peer)
@@ -58,7 +58,7 @@ class Sources:
             of = object_id(source["metadata"]["namespace"], source["metadata"]["name"])
             told = {key: value for key, value in (source.get("status") or {}).items() if key not in RECORDED}
             status = msgspec.json.encode(told)
-            if of[:16] == wanted and len(status) <= STATUS_MAX_BYTES:
+            if namespace_of(of) == wanted and len(status) <= STATUS_MAX_BYTES:
                 found.append(SourceStatus(object_id=of, status=status))
         return encode(SourcesAnswer(sources=tuple(found[:SOURCES_MAX])))
 
@@ -66,7 +66,7 @@ class Sources:
         """What was shown stays while there is no answer."""
         from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema, which most nodes never need
 
-        question = encode(SourcesQuestion(namespace=object_id(namespace, "")[:16]))
+        question = encode(SourcesQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, SOURCES, question, deadline_s=ASK_DEADLINE_S), SourcesAnswer)
             told = {source.object_id: msgspec.json.decode(source.status, type=Obj) for source in answer.sources}

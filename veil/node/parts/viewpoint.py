@@ -7,8 +7,8 @@ from veil.node.parts.circles import Circles
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import anchored
 from veil.store.projection import Projection
-from veil.types import ObjectId, PeerId, ReplicaKey
-from veil.wire.objects import object_id
+from veil.types import ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.wire.objects import namespace_id
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class Viewpoint:
 
     def owns(self, workload: ObjectId) -> bool:
         """True if the workload's namespace belongs to this node's operator."""
-        return self.view.access.is_own(self.peer, workload[:16])
+        return self.view.access.is_own(self.peer, namespace_of(workload))
 
     def is_home(self, workload: ObjectId) -> bool:
         """True if this node is a home node of the workload."""
@@ -66,5 +66,5 @@ class Viewpoint:
 
     def entrances_of(self, namespace: str) -> list[PeerId]:
         """Returns the namespace's home nodes that its owner operates."""
-        half, access = object_id(namespace, "")[:16], self.view.access
+        half, access = namespace_id(namespace), self.view.access
         return [peer for peer in access.homes(half) if access.is_own(peer, half)]

@@ -27,7 +27,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
 from veil.store.rows import LogRow
 from veil.store.transcripts import Role, Transcripts
-from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard
+from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of
 from veil.wire.objects import KINDS
@@ -256,7 +256,7 @@ class Auditing:
             raise NotFound("no such leaf is known here")
         epoch = self._local.epoch.key_epoch if self._local.epoch else None
         decided = epoch is not None and epoch.epoch == bound.leaf.epoch and peer in epoch.committee
-        namespace = bound.leaf.object_id[:16]
+        namespace = namespace_of(bound.leaf.object_id)
         if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if decided else []):
             return encode(answer)
         self._access.check(AUDIT, peer, namespace)

@@ -21,7 +21,7 @@ from veil.mesh.ports import Mesh
 from veil.node.instances.location import placed
 from veil.node.peers.shares import MemberSlots
 from veil.runtime.ports import ExecSession
-from veil.types import Generation, Obj, ObjectId, PeerId, Random, ReplicaKey
+from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.peers.execs import (
     ERROR_MAX_CHARS,
@@ -54,7 +54,7 @@ DEADLINE_S = 10.0
 @dataclass(slots=True)
 class _Served:
     peer: PeerId
-    namespace: bytes
+    namespace: NamespaceId
     session: ExecSession
     idle: asyncio.TimerHandle
     reading: asyncio.Task[tuple[int, bytes] | None] | None = None
@@ -99,7 +99,7 @@ class MeshExecs:
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_exec(key, container, command, tty=tty)
-        self._access.check(OPEN, self._identity.peer_id, key.object_id[:16])
+        self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
         question = ExecOpen(
             session=self._random.bytes(16),
             object_id=key.object_id,
@@ -120,7 +120,7 @@ class MeshExecs:
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_port(key, port)
-        self._access.check(PORT, self._identity.peer_id, key.object_id[:16])
+        self._access.check(PORT, self._identity.peer_id, key.namespace_id)
         question = PortOpen(
             session=self._random.bytes(16), object_id=key.object_id, generation=key.generation, replica=key.replica, port=port
         )
@@ -132,7 +132,7 @@ class MeshExecs:
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return self._sessions.restart(key, grace_s=grace_s)
-        self._access.check(RESTART, self._identity.peer_id, key.object_id[:16])
+        self._access.check(RESTART, self._identity.peer_id, key.namespace_id)
         question = RestartOne(
             session=self._random.bytes(16),
             object_id=key.object_id,
@@ -180,7 +180,7 @@ class MeshExecs:
     def _admit(self, request: str, peer: PeerId, question: ExecOpen | PortOpen | RestartOne) -> ReplicaKey:
         """The replica that is meant, with a place for its session. Raises Forbidden, AlreadyExists, LimitExceeded."""
         wanted = ObjectId(question.object_id)
-        self._access.check(request, peer, wanted[:16])
+        self._access.check(request, peer, namespace_of(wanted))
         self._shares.take(question.session, peer)
         return ReplicaKey(wanted, Generation(question.generation), question.replica)
 
@@ -196,7 +196,7 @@ class MeshExecs:
             raise LimitExceeded(
                 "this session was closed to make room for other members' sessions", hint="close one of your other sessions"
             )
-        self._served[name] = _Served(peer, key.object_id[:16], session, self._idle_timer(name))
+        self._served[name] = _Served(peer, key.namespace_id, session, self._idle_timer(name))
         return ExecOutput()
 
     async def _serve_input(self, peer: PeerId, payload: bytes) -> ExecOutput:

@@ -17,7 +17,7 @@ from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.node.instances.location import placed
 from veil.node.peers.shares import MemberSlots
-from veil.types import Generation, LogOptions, Obj, ObjectId, PeerId, Random, ReplicaKey
+from veil.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
 
@@ -38,7 +38,7 @@ DEADLINE_S = 10.0
 @dataclass(slots=True)
 class _Reader:
     peer: PeerId
-    namespace: bytes
+    namespace: NamespaceId
     queue: asyncio.Queue[bytes | None]
     task: asyncio.Task[None]
     idle: asyncio.TimerHandle
@@ -64,7 +64,7 @@ class MeshLogs:
         if peer == self._identity.peer_id:
             pieces = self._sessions.logs(key, options)
         else:
-            self._access.check(OPEN, self._identity.peer_id, key.object_id[:16])
+            self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
             pieces = self._remote(peer, log_open(self._random.bytes(16), key, options))
         async for piece in pieces:
             yield piece
@@ -82,12 +82,12 @@ class MeshLogs:
     async def _serve_open(self, peer: PeerId, payload: bytes) -> bytes:
         question = decode(payload, LogOpen)
         wanted = ObjectId(question.object_id)
-        self._access.check(OPEN, peer, wanted[:16])
+        self._access.check(OPEN, peer, namespace_of(wanted))
         self._shares.take(question.reader, peer)
         pieces = self._sessions.logs(ReplicaKey(wanted, Generation(question.generation), question.replica), question.options)
         queue: asyncio.Queue[bytes | None] = asyncio.Queue(maxsize=4)
         task = asyncio.create_task(_pump(pieces, queue))
-        self._readers[question.reader] = _Reader(peer, wanted[:16], queue, task, self._idle_timer(question.reader))
+        self._readers[question.reader] = _Reader(peer, namespace_of(wanted), queue, task, self._idle_timer(question.reader))
         return await self._next(question.reader, peer)
 
     async def _serve_next(self, peer: PeerId, payload: bytes) -> bytes:

@@ -17,10 +17,10 @@ from veil.node.instances.reports import InstanceReports
 from veil.store.ahead import Key
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
-from veil.types import Clock, Obj, ObjectId, PeerId
+from veil.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of
 from veil.wire.codec import encode
 from veil.wire.network_policies import EncodedPolicies
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.patches import Patch, RecentContents
 from veil.wire.peers.services import (
     NAMED_MAX,
@@ -90,16 +90,16 @@ class _Known:
 
 
 class KnownNames:
-    """Knows the names of namespaces, and the replicas behind them. ``namespace`` is the 16 bytes with which its ids begin."""
+    """Knows the names of namespaces, and the replicas behind them."""
 
     def __init__(self, store: ObjectStore, projection: Projection, reports: InstanceReports, clock: Clock) -> None:
         self._store = store
         self._projection = projection
         self._reports = reports
         self._clock = clock
-        self._known: dict[bytes, _Known] = {}
+        self._known: dict[NamespaceId, _Known] = {}
         self._ready: dict[tuple[ObjectId, bool], tuple[ReadyReplica, ...]] = {}
-        self._anchored: dict[bytes, set[ObjectId]] = {}
+        self._anchored: dict[NamespaceId, set[ObjectId]] = {}
         """The NetworkPolicies that the chain has, by namespace, apart from the changes in ``_anchored_due``."""
         self._anchored_due: set[ObjectId] = set()
         projection.subscribe_objects(self._projected)
@@ -110,13 +110,13 @@ class KnownNames:
     def _reported(self, of: ObjectId) -> None:
         self._ready.pop((of, False), None)
         self._ready.pop((of, True), None)
-        if (known := self._known.get(of[:16])) is not None:
+        if (known := self._known.get(namespace_of(of))) is not None:
             known.changed(known.names_of.get(of, ()))
             known.moved.add(of)
 
     def _stored(self, event: WatchEvent) -> None:
         kind, name = event.object["kind"], event.object["metadata"]["name"]
-        known = self._known.get(object_id(name, "")[:16] if kind == "Namespace" else _namespace_of(event.object))
+        known = self._known.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
         if known is not None and known.written is not None and not event.is_of_status:
             known.written.add((kind, name))
 
@@ -124,26 +124,26 @@ class KnownNames:
         if key[0] == KINDS["NetworkPolicy"]:
             self._anchored_due.add(key[1])
 
-    def _anchored_policies(self, namespace: bytes) -> set[ObjectId]:
+    def _anchored_policies(self, namespace: NamespaceId) -> set[ObjectId]:
         while self._anchored_due:
             of = self._anchored_due.pop()
-            row, ids = self._projection.object(KINDS["NetworkPolicy"], of), self._anchored.setdefault(of[:16], set())
+            row, ids = self._projection.object(KINDS["NetworkPolicy"], of), self._anchored.setdefault(namespace_of(of), set())
             if row is not None and not row.deleting:
                 ids.add(of)
             else:
                 ids.discard(of)
             if not ids:
-                del self._anchored[of[:16]]
+                del self._anchored[namespace_of(of)]
         return self._anchored.get(namespace, set())
 
     def forget_all_but(self, home: PeerId) -> None:
         """Forgets the namespaces of which ``home`` is no home node any more."""
         self._known = {of: known for of, known in self._known.items() if home in self._projection.namespace(of).homes}
 
-    def runs(self, peer: PeerId, namespace: bytes) -> bool:
+    def runs(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if ``peer`` holds a replica of one of the namespace's workloads."""
         workloads = self._store.grouped("Workload", object_of)
-        return any(of[:16] == namespace and workloads.of(of) for of in self._reports.held_by(peer))
+        return any(namespace_of(of) == namespace and workloads.of(of) for of in self._reports.held_by(peer))
 
     def ready(self, of: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
         """Returns a workload's ready replicas, as winners have said. ``unready``: also those that only run."""
@@ -156,7 +156,7 @@ class KnownNames:
             self._ready[of, unready] = found
         return found
 
-    def answer(self, namespace: bytes) -> PreparedAnswer:
+    def answer(self, namespace: NamespaceId) -> PreparedAnswer:
         """Returns what all who may ask are told; the same object for as long as that stays the same."""
         known = self._current(namespace)
         for name in known.unanswered:
@@ -172,7 +172,7 @@ class KnownNames:
             )
         return known.answer
 
-    def patch(self, namespace: bytes, known: bytes) -> Patch:
+    def patch(self, namespace: NamespaceId, known: bytes) -> Patch:
         """Returns what leads from the shared answer with the digest ``known`` to the present one."""
         answer, recent = self.answer(namespace), self._known[namespace].recent
         recent.advance(answer.shared_pieces, answer.shared_digest)
@@ -195,11 +195,11 @@ class KnownNames:
             ),
         )
 
-    def find(self, namespace: bytes, name: str) -> Listed | None:
+    def find(self, namespace: NamespaceId, name: str) -> Listed | None:
         """Returns what the name leads to, as of LISTED_S ago at most."""
         return self._current(namespace).table.names.get(name)
 
-    def fault(self, namespace: bytes, name: str) -> ServiceFault | None:
+    def fault(self, namespace: NamespaceId, name: str) -> ServiceFault | None:
         """Returns what is wrong with the Service of that name."""
         table = (known := self._current(namespace)).table
         if name not in table.services or name not in table.names:
@@ -207,13 +207,13 @@ class KnownNames:
         is_open = opens_unlisted(self._store.find("Namespace", "", known.name))
         return fault_of(table.services[name], [table.workloads[of] for of in table.names[name].selected], open_inside=is_open)
 
-    def take_changed(self, namespace: bytes) -> set[str]:
+    def take_changed(self, namespace: NamespaceId) -> set[str]:
         """Returns the names of which something may be different since the last call."""
         known = self._current(namespace)
         changed, known.unshown = known.unshown, set()
         return changed
 
-    def _current(self, namespace: bytes) -> _Known:
+    def _current(self, namespace: NamespaceId) -> _Known:
         known = self._known.get(namespace) or self._known.setdefault(namespace, _Known())
         if self._clock.monotonic_s() - known.read_s >= LISTED_S:
             written, known.written = known.written, None  # after an error, all objects are read
@@ -230,7 +230,7 @@ class KnownNames:
             known.read_s, known.written, known.moved = self._clock.monotonic_s(), set(), set()
         return known
 
-    def _start_over(self, namespace: bytes, known: _Known) -> _Changes:
+    def _start_over(self, namespace: NamespaceId, known: _Known) -> _Changes:
         """Empties the tables, and returns all objects."""
         objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
         known.name = next((str(one["metadata"]["namespace"]) for each in objects.values() for one in each.values()), "")
@@ -243,7 +243,7 @@ class KnownNames:
         for name in concerned:
             known.follow(name)
 
-    def _read_policies(self, namespace: bytes, known: _Known, objects: _Changes) -> EncodedPolicies | None:
+    def _read_policies(self, namespace: NamespaceId, known: _Known, objects: _Changes) -> EncodedPolicies | None:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
         policies = objects["NetworkPolicy"]
         known.policy_ids.difference_update(object_id(known.name, name) for name in policies)
@@ -264,9 +264,9 @@ class KnownNames:
         said = self._reports.said_of(object_id(namespace, workload)).values()
         return tuple(sorted({PeerId(bound.leaf.peer) for _, bound in said if bound is not None}))
 
-    def _objects(self, kind: str, namespace: bytes) -> dict[str, Obj]:
+    def _objects(self, kind: str, namespace: NamespaceId) -> dict[str, Obj]:
         return {str(one["metadata"]["name"]): one for one in self._store.grouped(kind, _namespace_of).of(namespace)}
 
 
-def _namespace_of(obj: Obj) -> bytes:
-    return object_id(obj["metadata"].get("namespace", ""), "")[:16]
+def _namespace_of(obj: Obj) -> NamespaceId:
+    return namespace_id(obj["metadata"].get("namespace", ""))

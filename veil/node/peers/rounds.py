@@ -9,7 +9,7 @@ from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.view import NodeView
 from veil.placement.coordinator.notes import Noted
-from veil.types import Obj, ObjectId, PeerId, rfc3339
+from veil.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
 from veil.wire.peers.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
@@ -64,7 +64,7 @@ class MeshRounds:
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         wanted = ObjectId(decode(payload, RoundsQuestion).object_id)
-        self._view.access.check(ROUNDS, peer, wanted[:16])
+        self._view.access.check(ROUNDS, peer, namespace_of(wanted))
         return encode(RoundsAnswer(notes=self._own(wanted)))
 
     def _own(self, wanted: ObjectId) -> tuple[RoundNote, ...]:

@@ -31,9 +31,9 @@ from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import Obj, PeerId, rfc3339
+from veil.types import NamespaceId, Obj, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.patches import patched
 from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
 from veil.wire.signed import Signed
@@ -121,7 +121,7 @@ class ServiceDirectory:
         for kind in NAMED_KINDS:
             store.subscribe(kind, self._stored)
         if carrier is not None:
-            carrier.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
+            carrier.is_narrowed = lambda name: self._has_policies(namespace_id(name))
         member.mesh.serve(SERVICES, self._serve)
         member.mesh.serve(WHOLE_SERVICES, self._serve_whole)
 
@@ -168,9 +168,9 @@ class ServiceDirectory:
             self._carrier.narrow()
             self._narrowed = policies
 
-    def _has_policies(self, namespace: bytes) -> bool:
+    def _has_policies(self, namespace: NamespaceId) -> bool:
         rows = self._projection.objects(KINDS["NetworkPolicy"])
-        return any(row.object_id[:16] == namespace and not row.deleting for row in rows)
+        return any(namespace_of(row.object_id) == namespace and not row.deleting for row in rows)
 
     def _show(self, entered: Mapping[tuple[str, str], Obj], ports: set[int]) -> None:
         """Tell users whether names lead anywhere, and at which addresses services are reached from outside: this node's, once all
@@ -208,7 +208,7 @@ class ServiceDirectory:
         """Makes the objects due whose names have changed, and all of a namespace that this node sees in another way."""
         before, viewpoints = self._viewpoints, {}
         for namespace in {namespace for kind in NAMED_KINDS for namespace in self._store.namespaces(kind)}:
-            of = object_id(namespace, "")[:16]
+            of = namespace_id(namespace)
             is_home = self._identity.peer_id in self._projection.namespace(of).homes
             viewpoints[namespace] = is_home, not is_home and namespace in self._silent
             if viewpoints[namespace] != before.get(namespace):
@@ -229,7 +229,7 @@ class ServiceDirectory:
     def _reached(self, obj: Obj) -> name_conditions.NameCondition | None:
         """Whether a Service's or a workload's name leads anywhere; None where it has no name, or this node cannot tell."""
         namespace, name = _called(obj)
-        of = object_id(namespace, "")[:16]
+        of = namespace_id(namespace)
         if self._identity.peer_id not in self._projection.namespace(of).homes:
             return name_conditions.of_silence(namespace) if namespace in self._silent else None
         if (found := self._names.find(of, name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
@@ -243,8 +243,8 @@ class ServiceDirectory:
         for obj in self._store.grouped("Service", _opens).of(True):
             namespace, name = _called(obj)
             of = object_id(namespace, name)
-            is_home = self._identity.peer_id in self._projection.namespace(of[:16]).homes
-            if is_home and self._access.is_own(self._identity.peer_id, of[:16]):
+            is_home = self._identity.peer_id in self._projection.namespace(namespace_of(of)).homes
+            if is_home and self._access.is_own(self._identity.peer_id, namespace_of(of)):
                 found[namespace, name] = obj
         return found
 
@@ -257,7 +257,7 @@ class ServiceDirectory:
             self._silent.discard(name)
 
     async def _is_answered(self, name: str) -> bool:
-        namespace, before = object_id(name, "")[:16], self._heard.get(name)
+        namespace, before = namespace_id(name), self._heard.get(name)
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
             answer = self._names.answer(namespace)
@@ -276,7 +276,7 @@ class ServiceDirectory:
                 return True
         return False
 
-    async def _fetch(self, home: PeerId, namespace: bytes, before: _Heard | None) -> _Heard | None:
+    async def _fetch(self, home: PeerId, namespace: NamespaceId, before: _Heard | None) -> _Heard | None:
         """Returns what ``home`` answers, or None if it has nothing to add. Raises VeilError.
 
         The node asks for the whole answer if it gets no patch that fits. Both requests share one deadline, so that a silent
@@ -294,7 +294,7 @@ class ServiceDirectory:
         answer = decode(raw, ServicesAnswer)
         return None if answer.services is None else replace(_Heard.of(answer, answer.ticket), digest=sha256(raw))
 
-    async def _fetch_patch(self, home: PeerId, namespace: bytes, before: _Heard | None) -> _Heard | None:
+    async def _fetch_patch(self, home: PeerId, namespace: NamespaceId, before: _Heard | None) -> _Heard | None:
         question = encode(ServicesQuestion(namespace=namespace, known=before.shared_digest if before else b""))
         answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S), ServicesPatch)
         if answer.patch is None:
@@ -325,7 +325,7 @@ class ServiceDirectory:
 
     def _space(self, name: str) -> Space:
         assert self._carrier is not None
-        namespace, heard = object_id(name, "")[:16], self._heard.get(name)
+        namespace, heard = namespace_id(name), self._heard.get(name)
         if heard is not None and heard.ticket is not None:
             ticket = encode(heard.ticket)
         else:
@@ -359,13 +359,13 @@ class ServiceDirectory:
         answer, ticket = self._names.answer(question.namespace), self._ticket(question.namespace, sender)
         return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
 
-    def _may_read(self, request: str, sender: PeerId, namespace: bytes) -> bool:
+    def _may_read(self, request: str, sender: PeerId, namespace: NamespaceId) -> bool:
         """False also for a node that has just begun to run an Instance, until it has renewed here. Raises Forbidden."""
         if self._identity.peer_id not in self._projection.namespace(namespace).homes:
             raise Forbidden("this node is not a home node of the namespace")
         return bool(self._access.told(request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []))
 
-    def _ticket(self, namespace: bytes, asker: PeerId) -> Signed:
+    def _ticket(self, namespace: NamespaceId, asker: PeerId) -> Signed:
         return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
 
 

@@ -15,7 +15,7 @@ from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.instances.location import placed
-from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey
+from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
 from veil.wire.peers.use import (
@@ -51,7 +51,7 @@ class MeshUse:
     def is_own(self, instance: Obj) -> bool:
         """True if the Instance's namespace belongs to this node's operator."""
         of = object_id(instance["metadata"]["namespace"], str(instance["spec"].get("workload", "")))
-        return self._access.is_own(self._identity.peer_id, of[:16])
+        return self._access.is_own(self._identity.peer_id, namespace_of(of))
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
         """Returns what the Instances use, by namespace and name.
@@ -97,7 +97,7 @@ class MeshUse:
 
     def _readable(self, request: str, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
-        return frozenset(one for one in asked if self._access.told(request, peer, one[:16]))
+        return frozenset(one for one in asked if self._access.told(request, peer, namespace_of(one)))
 
     async def _look(self, objects: Collection[ObjectId]) -> list[InstanceUse]:
         by_key: dict[ReplicaKey, list[Used]] = {}

@@ -21,7 +21,7 @@ from veil.objects.contents import Contents
 from veil.store.envelopes import envelope_of
 from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
-from veil.types import Digest, Generation, ObjectId, PeerId, Secret
+from veil.types import Digest, Generation, NamespaceId, ObjectId, PeerId, Secret, namespace_of
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import KINDS, Envelope
 from veil.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
@@ -81,14 +81,14 @@ class Viewing:
         self._reports = reports
         self._coordinates = coordinates
         self._on_keys = on_keys
-        self._seen: dict[bytes, _Seen] = {}
+        self._seen: dict[NamespaceId, _Seen] = {}
         mesh.serve(VIEW, self._serve)
 
     def shows(self, object_id: ObjectId) -> bool:
         """True if replicas of this workload are shown here because this node's operator may view them, and a home node has told
         of them.
         """
-        return object_id[:16] in self._seen and bool(self._seen[object_id[:16]].pages)
+        return namespace_of(object_id) in self._seen and bool(self._seen[namespace_of(object_id)].pages)
 
     async def sync(self) -> None:
         """Asks for every namespace that this node may view and is no home of, and forgets what it may not view any more."""
@@ -98,11 +98,11 @@ class Viewing:
         for namespace, homes in wanted.items():
             await self._ask(namespace, homes)
 
-    def _wanted(self) -> dict[bytes, tuple[PeerId, ...]]:
+    def _wanted(self) -> dict[NamespaceId, tuple[PeerId, ...]]:
         """Home nodes by namespace."""
         found = {}
         for row in self._projection.objects(KINDS["Namespace"]):
-            namespace = row.object_id[:16]
+            namespace = namespace_of(row.object_id)
             homes = self._projection.namespace(namespace).homes
             if homes and self._access.parties(self._mesh.peer_id, namespace) & _ASKING == {Party.VIEWER}:
                 found[namespace] = homes
@@ -110,7 +110,7 @@ class Viewing:
 
     # asking
 
-    async def _ask(self, namespace: bytes, homes: tuple[PeerId, ...]) -> None:
+    async def _ask(self, namespace: NamespaceId, homes: tuple[PeerId, ...]) -> None:
         """The first home node that answers; while none does, what was shown stays."""
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         before, life = self._seen.setdefault(namespace, _Seen()), self._projection.life(namespace).name
@@ -125,7 +125,7 @@ class Viewing:
                 self._show(namespace, before, now)
             return
 
-    async def _pages(self, namespace: bytes, home: PeerId, before: _Seen) -> dict[bytes, tuple[Digest, ViewAnswer]]:
+    async def _pages(self, namespace: NamespaceId, home: PeerId, before: _Seen) -> dict[bytes, tuple[Digest, ViewAnswer]]:
         """All of them. Raises what the mesh does, WireInvalid, Unavailable."""
         pages: dict[bytes, tuple[Digest, ViewAnswer]] = {}
         after = b""
@@ -142,7 +142,7 @@ class Viewing:
             after = answer.workloads[-1].object_id
         raise Unavailable(f"over PAGES_MAX={PAGES_MAX} pages of one namespace")
 
-    def _taken(self, namespace: bytes, life: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _Seen:
+    def _taken(self, namespace: NamespaceId, life: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _Seen:
         """What is told of workloads that the chain has in this namespace, and nothing else."""
         seen = _Seen(pages=pages, life=life)
         known = self._workloads(namespace)
@@ -157,7 +157,7 @@ class Viewing:
                 seen.replicas |= {(of, one.generation, one.replica) for one in workload.replicas}
         return seen
 
-    def _show(self, namespace: bytes, before: _Seen, now: _Seen) -> None:
+    def _show(self, namespace: NamespaceId, before: _Seen, now: _Seen) -> None:
         if (before.keys, before.life) != (now.keys, now.life):
             self._contents.lend({digest: Secret(key) for digest, key in now.keys.items()}, life=now.life, instead_of=before.keys)
             self._on_keys()
@@ -170,8 +170,8 @@ class Viewing:
                 if (of, one.generation, one.replica) in now.replicas:
                     self._reports.report(of, Generation(one.generation), one.replica, one.status, one.bound)
 
-    def _workloads(self, namespace: bytes) -> Workloads:
-        rows = (row for row in self._projection.objects(KINDS["Workload"]) if row.object_id[:16] == namespace)
+    def _workloads(self, namespace: NamespaceId) -> Workloads:
+        rows = (row for row in self._projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) == namespace)
         live = (row for row in rows if not row.deleting)
         return {row.object_id: envelope for row in live if (envelope := envelope_of(row)) is not None}
 
@@ -193,7 +193,7 @@ class Viewing:
 
     def _may_open(self, viewer: PeerId, workload: Envelope) -> bool:
         """True for a node of the namespace's owner, a home node, and a node that may run the workload."""
-        namespace = workload.object_id[:16]
+        namespace = namespace_of(workload.object_id)
         is_named = self._access.is_own(viewer, namespace) or viewer in self._access.homes(namespace)
         return is_named or is_among(self._projection.node(viewer), organisations_for(self._projection, workload))
 

@@ -12,7 +12,7 @@ from veil.errors import VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.instances.reports import InstanceReports
-from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
+from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.peers.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
 
@@ -49,7 +49,7 @@ class MeshWords:
     async def sync(self) -> None:
         """Asks the winners of what is in trouble, each once for all that it has."""
         now_s, own = self._clock.monotonic_s(), self._identity.peer_id
-        troubled = {key: one for key, one in self._reports.troubled().items() if own in self._access.homes(key.object_id[:16])}
+        troubled = {key: one for key, one in self._reports.troubled().items() if own in self._access.homes(key.namespace_id)}
         self._known = {key: known for key, known in self._known.items() if key in troubled and now_s < known[2]}
         asked: dict[PeerId, set[ReplicaKey]] = {}
         for key, (peer, status) in troubled.items():
@@ -76,7 +76,7 @@ class MeshWords:
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         asked = map(ObjectId, decode(payload, WordsQuestion).objects)
-        readable = {one for one in asked if self._access.told(WORDS, peer, one[:16])}
+        readable = {one for one in asked if self._access.told(WORDS, peer, namespace_of(one))}
         told = [
             ReplicaWords(object_id=key.object_id, generation=key.generation, replica=key.replica, reason=reason, words=words)
             for key, (reason, words) in self._here().items()

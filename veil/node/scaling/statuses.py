@@ -19,10 +19,10 @@ from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, PeerId
+from veil.types import Clock, Obj, PeerId, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id, object_id
 from veil.wire.peers.autoscalers import (
     AUTOSCALER_STATUS_MAX_BYTES,
     AUTOSCALERS_MAX,
@@ -61,10 +61,10 @@ class AutoscalerStatuses:
         return self._acting_home.acts(namespace, compatibility.AUTOSCALERS)
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
-        return self._access.homes(object_id(namespace, "")[:16])
+        return self._access.homes(namespace_id(namespace))
 
     def _acting(self, namespace: str) -> PeerId | None:
-        return self._acting_home.of(object_id(namespace, "")[:16], compatibility.AUTOSCALERS)
+        return self._acting_home.of(namespace_id(namespace), compatibility.AUTOSCALERS)
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""
@@ -101,7 +101,7 @@ class AutoscalerStatuses:
         """Shows what ``peer`` reports, unless this node knows of a later change. Without an answer all stays."""
         from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema, which most nodes never need
 
-        question = encode(AutoscalersQuestion(namespace=object_id(namespace, "")[:16]))
+        question = encode(AutoscalersQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, AUTOSCALERS, question, deadline_s=ASK_DEADLINE_S), AutoscalersAnswer)
             told = {one.object_id: msgspec.json.decode(one.status, type=Obj) for one in answer.autoscalers}
@@ -126,6 +126,9 @@ class AutoscalerStatuses:
         found = []
         for one in self._store.list(KIND):
             of = object_id(one["metadata"]["namespace"], one["metadata"]["name"])
-            if of[:16] == wanted and len(status := msgspec.json.encode(one.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES:
+            if (
+                namespace_of(of) == wanted
+                and len(status := msgspec.json.encode(one.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES
+            ):
                 found.append(AutoscalerStatus(object_id=of, status=status))
         return encode(AutoscalersAnswer(autoscalers=tuple(found[:AUTOSCALERS_MAX])))

@@ -32,10 +32,10 @@ from veil.store.backup_records import RECORD, is_record
 from veil.store.deleted_claims import HELD_S, deleted_claim, deleted_claims
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Obj
+from veil.types import Obj, namespace_of
 from veil.wire import compatibility
 from veil.wire.forms import least_version_hint
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, namespace_id
 from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.presence import knows
 from veil.wire.steering import APART, Places, place_of
@@ -149,7 +149,7 @@ class ClaimWriter:
         """Returns what has to happen before the namespace's StatefulSets can go by their claims; empty if they can."""
         if not reads_extensible(self._projection.policy()):
             return least_version_hint()
-        where = object_id(namespace, "")[:16]
+        where = namespace_id(namespace)
         return (
             ""
             if self._acting.of(where) == self._acting.of(where, compatibility.CLAIM_OBJECTS)
@@ -213,8 +213,10 @@ class ClaimWriter:
 
     async def _empty(self, namespace: str) -> None:
         """Deletes what Veil made in a namespace that has nothing else left: as in Kubernetes, claims end with their namespace."""
-        where = object_id(namespace, "")[:16]
-        inside = [row for row in self._projection.objects() if row.object_id[:16] == where and row.kind != KINDS["Namespace"]]
+        where = namespace_id(namespace)
+        inside = [
+            row for row in self._projection.objects() if namespace_of(row.object_id) == where and row.kind != KINDS["Namespace"]
+        ]
         claims = [one for one in self._store.list(KIND, namespace) if is_terminating(one) or is_made(one)]
         made = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
         if len(made) == len(inside):

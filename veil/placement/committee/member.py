@@ -28,7 +28,7 @@ from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, has_due_form, 
 from veil.placement.rules.eligibility import anchored
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
 from veil.store.journal import SpentRound
-from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId, Shard, Term
+from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId, Shard, Term, namespace_of
 from veil.wire.codec import sha256
 from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.rounds import (
@@ -461,7 +461,7 @@ class CommitteeMember:
         if self._rounds.count(epoch) >= case.parts.key_epoch.max_decryptions:
             return Objection(reasons.BUDGET_EXHAUSTED, "the epoch's decryptions are used up")
         of, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
-        if 0 < limit <= self._rounds.of_namespace(epoch, of[:16]):
+        if 0 < limit <= self._rounds.of_namespace(epoch, namespace_of(of)):
             return Objection(
                 reasons.NAMESPACE_LIMIT, "the namespace has used up the decisions that the registry allows it in this epoch"
             )

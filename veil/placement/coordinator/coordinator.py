@@ -45,7 +45,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.site_refusals import SiteRefusals
 from veil.placement.trials import TrialAnswers
 from veil.placement.turns import Turns
-from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
+from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard, namespace_of
 from veil.wire.objects import DemandEnvelope
 from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.groups import PlacesHeld
@@ -316,7 +316,7 @@ class Coordinator:
         due = [group for group in due if not self._may_join_pool(group[0])]
         waiting: list[list[BacklogEntry]] = []
         due.sort(key=lambda group: group[0].wanted.object_id not in self._pools)  # others of its namespace wait for a pool
-        for group in self._turns.order(due, lambda group: group[0].wanted.object_id[:16]):
+        for group in self._turns.order(due, lambda group: namespace_of(group[0].wanted.object_id)):
             tried = None if waiting or not self._has_room() else self._try(group)
             effects += tried or []
             waiting += [group] if tried is None else []
@@ -328,7 +328,7 @@ class Coordinator:
     def _may_join_pool(self, entry: BacklogEntry) -> bool:
         """True for a moment, if the replica is new and its namespace gathers a pool: the home node has to hear of it first."""
         of, is_new = entry.wanted.object_id, self.local.now() < entry.since_s + self.local.settings.offer_s / 2
-        return is_new and of[:16] in self.takeovers.pooling and of not in self._pools
+        return is_new and namespace_of(of) in self.takeovers.pooling and of not in self._pools
 
     def _undecided(self) -> list[RoundId]:
         return [round.id for round in self._rounds.values() if round.undecided]
@@ -420,7 +420,7 @@ class Coordinator:
         if not self._openings.keeps_company(plan, opened):
             return self._postpone(plan.group, *TOO_FEW_TOGETHER)
         base, held = self.shards.news(Shard(opened.shard)), self._is_held(group[0])
-        self._turns.take(found.object_id[:16])
+        self._turns.take(namespace_of(found.object_id))
         self.queue.used()
         exclusions, handout = plan.nodes.exclusions, plan.handout
         round = Round(self.local, parts, opened, base=base, members=members, handout=handout, exclusions=exclusions, held=held)

@@ -16,7 +16,7 @@ from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import Anchored, anchored, eligible
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.ranking import shard_of
-from veil.types import ClusterId, Digest, Figures, ObjectId, PeerId, RoundId
+from veil.types import ClusterId, Digest, Figures, ObjectId, PeerId, RoundId, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import canonical, encode, sha256
 from veil.wire.objects import Envelope, object_id
@@ -72,7 +72,9 @@ def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
     if before == heir:
         return True
     found = anchored(view, before)
-    return found is not None and before[:16] == heir[:16] and (found.envelope.pool or next_run_of(found) == heir)
+    return (
+        found is not None and namespace_of(before) == namespace_of(heir) and (found.envelope.pool or next_run_of(found) == heir)
+    )
 
 
 def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:

@@ -7,7 +7,7 @@ reserves, and the node holds replicas of one life at a time.
 from collections.abc import Iterable
 
 from veil.placement.ports import ClusterView, CounterTable
-from veil.types import ObjectId, ReplicaKey
+from veil.types import ObjectId, ReplicaKey, namespace_of
 
 ENTERED = "entered:"
 
@@ -26,7 +26,7 @@ class EnteredLives:
 
     def may_enter(self, of: ObjectId, held: Iterable[ReplicaKey]) -> bool:
         """True unless a replica of an earlier life is still ``held``."""
-        return not self.is_outlived(of) or all(key.object_id[:16] != of[:16] for key in held)
+        return not self.is_outlived(of) or all(key.namespace_id != namespace_of(of) for key in held)
 
     def enter(self, of: ObjectId) -> None:
         """Notes that this node reserves in the present life. Raises StorageUnavailable."""
@@ -35,4 +35,4 @@ class EnteredLives:
 
 
 def _name(of: ObjectId, life: bytes) -> str:
-    return ENTERED + (of[:16] + life).hex()
+    return ENTERED + (namespace_of(of) + life).hex()

@@ -17,7 +17,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.renewals import bound_of
 from veil.store.journal import Binding
-from veil.types import Digest, Figures, ObjectId, ReplicaKey
+from veil.types import Digest, Figures, ObjectId, ReplicaKey, namespace_of
 from veil.wire.codec import decode
 from veil.wire.objects import Resources
 from veil.wire.placement.next_run import PLACE_KEPT_MAX_S
@@ -111,7 +111,9 @@ class Vacancies:
         binding, tenant = self._holdings.get(key_of(place.leaf)), self._tenants.get(key_of(place.leaf))
         if binding is None or tenant is None or tenant.until_s == float("inf") or not binding.bound:
             return None
-        is_this = bound_of(binding.bound).leaf == place.leaf and place.leaf.object_id[:16] == heir.object_id[:16]
+        is_this = bound_of(binding.bound).leaf == place.leaf and namespace_of(place.leaf.object_id) == namespace_of(
+            heir.object_id
+        )
         return _Vacancy(place, _figures(binding, tenant), tenant.wishes, heir.object_id, tenant.until_s) if is_this else None
 
     def use(self, place: Bound) -> Effects:

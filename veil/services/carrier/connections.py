@@ -17,7 +17,7 @@ from veil.services.relay import Failed, Stream
 from veil.services.sockets import CONNECT_S, dial, stream
 from veil.services.state import ServiceAddress
 from veil.slots import NamespaceSlots
-from veil.types import PeerId
+from veil.types import NamespaceId, PeerId
 
 log = logging.getLogger(__name__)
 
@@ -57,7 +57,7 @@ class Connections:
         """True if the node's machine has stopped answering."""
         return peer in self._away
 
-    async def open(self, peer: PeerId, asked: bytes, namespace_id: bytes) -> Stream:
+    async def open(self, peer: PeerId, asked: bytes, namespace_id: NamespaceId) -> Stream:
         """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen.
 
         Raises OSError, EOFError, TimeoutError.

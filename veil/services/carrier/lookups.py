@@ -7,7 +7,7 @@ from typing import NamedTuple
 from veil.services.carrier.names import Names
 from veil.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
 from veil.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, SiteLimit, Space
-from veil.types import Generation, ObjectId, PeerId, ReplicaKey
+from veil.types import Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.network_policies import Protocol
 from veil.wire.objects import object_id
 
@@ -161,16 +161,16 @@ class Lookups:
         policies = self._of(one.namespace)
         if (rules := policies.entering(one.workload)) is None:
             return True
-        is_confirmed = peer in self.homes(key.object_id[:16]) if source.client else policies.runs(peer, source.workload)
+        is_confirmed = peer in self.homes(key.namespace_id) if source.client else policies.runs(peer, source.workload)
         return is_confirmed and passes(rules, source.end, protocol, port)
 
-    def homes(self, namespace: bytes) -> Sequence[PeerId]:
+    def homes(self, namespace: NamespaceId) -> Sequence[PeerId]:
         space = self._spaces.get(namespace)
         return [PeerId(home) for home in space.homes] if space is not None else []
 
     def space(self, of: ObjectId) -> Space | None:
         """Returns the namespace of an object."""
-        return self._spaces.get(of[:16])
+        return self._spaces.get(namespace_of(of))
 
     def address_of(self, peer: bytes) -> ServiceAddress | None:
         return self._peer_addresses.get(peer)

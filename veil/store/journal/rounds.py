@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from veil.store.database import transaction
-from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId
+from veil.types import Digest, Epoch, NamespaceId, ObjectId, PeerId, RoundId, namespace_of
 
 
 def is_one_more(before: Sequence[int], quorum: Sequence[int]) -> bool:
@@ -76,7 +76,7 @@ class Rounds:
                 database.execute(
                     "INSERT INTO namespace_rounds VALUES (?, ?, 1)"
                     " ON CONFLICT (epoch, namespace) DO UPDATE SET count = count + 1",
-                    (spent.epoch, spent.object_id[:16]),
+                    (spent.epoch, namespace_of(spent.object_id)),
                 )
                 database.executemany(
                     "INSERT OR IGNORE INTO telemetry VALUES (?, ?, ?)",
@@ -113,7 +113,7 @@ class Rounds:
         count: int = self._database.execute(query, (epoch,)).fetchone()[0]
         return count + self.decisions(epoch, PeerId(b""))
 
-    def of_namespace(self, epoch: Epoch, namespace: bytes) -> int:
+    def of_namespace(self, epoch: Epoch, namespace: NamespaceId) -> int:
         """How many rounds were spent in ``epoch`` for workloads of ``namespace`` (16 bytes)."""
         query = "SELECT coalesce(sum(count), 0) FROM namespace_rounds WHERE epoch=? AND namespace=?"
         count: int = self._database.execute(query, (epoch, namespace)).fetchone()[0]

@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.scalars import Bytes16, Bytes32
+from veil.wire.scalars import Bytes32, NamespaceField
 
 AUTOSCALERS_MAX = 1024
 """How many autoscalers of one namespace an answer has."""
@@ -17,7 +17,7 @@ AUTOSCALER_STATUS_MAX_BYTES = 16 * 1024
 class AutoscalersQuestion(Message, frozen=True, tag="veil/autoscalers-question.1"):
     """Asks for all autoscalers of a namespace."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
 
 
 class AutoscalerStatus(Message, frozen=True, tag="veil/autoscaler-status.1"):

@@ -19,7 +19,7 @@ from veil.wire.network_policies import Port as Port
 from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Name
 from veil.wire.peers.patches import Patch
 from veil.wire.placement.rounds import Index
-from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
+from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 SERVICES_MAX = 4096
@@ -52,7 +52,7 @@ Ports = Annotated[tuple[Port, ...], Meta(max_length=SERVICE_PORTS_MAX)]
 class ServicesQuestion(Message, frozen=True, tag="veil/services-question.1"):
     """A node that runs an Instance of the namespace asks a home node for the namespace's services."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     known: OptionalDigest = b""
     """Digest of the answer that the asker has; empty for none. To get a ServicesPatch, that of the shared answer."""
 
@@ -124,7 +124,7 @@ def encoded_patch(patch: Patch | None, ticket: Signed | None) -> bytes:
 class ServiceTicket(Message, frozen=True, tag="veil/service-ticket.1"):
     """A home node states that ``peer`` runs an Instance of the namespace, and may reach the others."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     peer: Bytes32
     until_s: UInt
 

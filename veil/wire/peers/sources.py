@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.scalars import Bytes16, Bytes32
+from veil.wire.scalars import Bytes32, NamespaceField
 
 SOURCES_MAX = 1024
 """How many sources of one namespace an answer has."""
@@ -21,7 +21,7 @@ EVENT_MAX_BYTES = 8 * 1024
 class SourcesQuestion(Message, frozen=True, tag="veil/sources-question.1"):
     """Asks for all sources of a namespace."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
 
 
 class SourceStatus(Message, frozen=True, tag="veil/source-status.1"):

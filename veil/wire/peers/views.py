@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from veil.wire.codec import Message
 from veil.wire.placement.rounds import AnyBound, Index, InstanceStatus
-from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
+from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 
 KEYS_MAX = 2
 """How many keys one workload has: to its resources, and to its template where that is confidential."""
@@ -18,7 +18,7 @@ VIEW_REPLICAS_MAX = 4096
 class ViewQuestion(Message, frozen=True, tag="veil/view-question.1"):
     """Asks for the workloads of a namespace, a page at a time."""
 
-    namespace: Bytes16
+    namespace: NamespaceField
     after: OptionalDigest = b""
     """The id of the last workload of the page before; empty for the first page."""
     known: OptionalDigest = b""

@@ -113,7 +113,7 @@ class TakeoverOffers:
         if self.places.awaits_pool(heir):  # only what queued anyway, and once: no home node holds a replica back for good
             queued = [key for key in waiting if self._conditions.queued_for_s(key) < POOL_MAX_S]
             self.awaiting.update(queued)
-            self.pooling.update(key.object_id[:16] for key in queued)
+            self.pooling.update(key.namespace_id for key in queued)
 
     def _begin(self, found: Anchored, epoch: KeyEpoch, places: dict[int, Bound]) -> None:
         settings = self.local.settings
