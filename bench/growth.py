@@ -19,7 +19,7 @@ from typing import Any
 from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import PERIOD_S, SERVICES
-from veil.placement.letters import PADDED
+from veil.placement.renewal_batches import PADDED
 
 Meter = Callable[[], float]
 """Returns how much work was done so far."""

@@ -31,8 +31,8 @@ from veil.node.peers.services import PERIOD_S, SERVICES
 from veil.objects.copies import KEPT_PROTOCOL
 from veil.objects.sealing import EpochKeys
 from veil.placement.effects import HOLDINGS, PROBE
-from veil.placement.letters import PADDED
 from veil.placement.log.leaves import make_bound
+from veil.placement.renewal_batches import PADDED
 from veil.placement.rules.ranking import shard_of
 from veil.services.state import ServedInstance
 from veil.services.supervisor import CarrierSupervisor

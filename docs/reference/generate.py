@@ -9,7 +9,7 @@ from pathlib import Path
 
 from docs.reference import cli_page, kind_pages, kubernetes_page
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
-from veil.cli.diagnosis.explanations import EXPLANATIONS, clusters, copies, gitops, instances, network, placement
+from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, network, placement
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings
 
 FOLDER = Path(__file__).parent
@@ -68,7 +68,7 @@ def _reasons() -> dict[str, list[list[str]]]:
         "Service": {*network.SERVICES},
         "Ingress": {*network.SITES},
         "GitSource": {*gitops.SOURCES},
-        "Copies of a claim": {*copies.COPIES},
+        "Copies of a claim": {*backups.BACKUPS},
         "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
         "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }

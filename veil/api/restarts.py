@@ -1,7 +1,7 @@
 """Instances begin anew at a user's request: by `veil restart`, or because a pod was deleted.
 
 Who deletes a pod expects another one in its place. Here the replica keeps its name and its node, so that the view of it becomes
-another pod (:mod:`veil.rollout.lives`) once nothing of the old one runs. Until then it is shown as being deleted.
+another pod (:mod:`veil.rollout.pod_identity`) once nothing of the old one runs. Until then it is shown as being deleted.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 
 from veil.api.ports import ExecSource
 from veil.errors import Conflict, VeilError
-from veil.rollout.lives import ENDING_SINCE, changed, ended
+from veil.rollout.pod_identity import ENDING_SINCE, changed, ended
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339

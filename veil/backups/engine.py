@@ -11,14 +11,14 @@ from dataclasses import replace
 from pathlib import Path
 from weakref import WeakValueDictionary
 
+from veil.backups.backing_up import make_copy
 from veil.backups.checked_claims import ListableClaim, LocalClaim
-from veil.backups.copies import KEEP_MAX, SERIES, MadeCopy, RestoredCopy, StoredCopy, chosen
-from veil.backups.copying import make_copy
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.folders import repository_folder
 from veil.backups.restoring import restore_copy, restore_obstacle
 from veil.backups.secret import ClaimRepository, FolderPlace
 from veil.backups.session import ResticSession
+from veil.backups.snapshots import KEEP_MAX, SERIES, MadeBackup, RestoredBackup, StoredBackup, chosen
 from veil.config import BackupSettings
 from veil.errors import InvalidInput
 from veil.outbound.hosts import Hosts
@@ -62,10 +62,10 @@ class BackupEngine:
         size_bytes: int = 0,
         progress: Progress | None = None,
         own: bool = False,
-    ) -> MadeCopy:
+    ) -> MadeBackup:
         """Copies the claim, checks the repository, and then forgets all but ``keep`` copies. Makes the repository if needed.
 
-        ``series`` tells claims of one name apart (:data:`veil.backups.copies.EARLIER_SERIES`). ``size_bytes`` is the claim's
+        ``series`` tells claims of one name apart (:data:`veil.backups.snapshots.EARLIER_SERIES`). ``size_bytes`` is the claim's
         size, if it is known: the result then says whether the copy fits into it.
         """
         if not 1 <= keep <= KEEP_MAX or not SERIES.fullmatch(series):
@@ -79,7 +79,7 @@ class BackupEngine:
                 obstacle = await restore_obstacle(session, made.copy, directory, size_bytes=size_bytes) if size_bytes else ""
                 return replace(made, obstacle=obstacle)
 
-    async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredCopy, ...]:
+    async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredBackup, ...]:
         """Returns the copies, the oldest first. There are none only if the server says so."""
         slot = self._lists.taken(claim.repository.namespace, at_most_s=2 * LIST_TIMEOUT_S)  # the session's own limit comes first
         async with slot, self._session(claim.repository, LIST_TIMEOUT_S, own=own) as session:
@@ -95,8 +95,8 @@ class BackupEngine:
         old: Path | None = None,
         progress: Progress | None = None,
         own: bool = False,
-    ) -> RestoredCopy:
-        """Replaces the directory, which nothing may use, by the copy that :func:`veil.backups.copies.chosen` chooses.
+    ) -> RestoredBackup:
+        """Replaces the directory, which nothing may use, by the copy that :func:`veil.backups.snapshots.chosen` chooses.
 
         ``size_bytes`` is the claim's size. What was in the directory is removed, or moved to ``old``: a free name on its disk.
         """
@@ -147,6 +147,6 @@ class BackupEngine:
         return "veil-" + hmac.new(self._identity, repository.shown.encode(), "sha256").hexdigest()[:16]
 
 
-async def _copies(session: ResticSession) -> tuple[StoredCopy, ...]:
+async def _copies(session: ResticSession) -> tuple[StoredBackup, ...]:
     found = await session.snapshots()
     return found[0] if found else ()

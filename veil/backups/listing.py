@@ -44,7 +44,7 @@ class RestoreDifferences:
     bits: list[str] = field(default_factory=list)
 
 
-class CopyListing:
+class BackupListing:
     """The entries of a copy, kept in a file because there may be a million. The methods block, and raise BackupFailed."""
 
     def __init__(self, file: Path) -> None:

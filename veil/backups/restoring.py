@@ -6,13 +6,13 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.backups.copies import CANNOT_RESTORE, RestoredCopy, StoredCopy
 from veil.backups.entries import altered_links, named
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import DATA, TARGET
-from veil.backups.listing import LISTING_MAX_BYTES, CopyListing, too_many_files
+from veil.backups.listing import LISTING_MAX_BYTES, BackupListing, too_many_files
 from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
+from veil.backups.snapshots import CANNOT_RESTORE, RestoredBackup, StoredBackup
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.runtime.machine import libc
 from veil.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
@@ -31,13 +31,13 @@ _COUNTED = re.compile(r"Fatal: There were \d+ errors")
 
 async def restore_copy(
     session: ResticSession,
-    copy: StoredCopy,
+    copy: StoredBackup,
     directory: Path,
     *,
     size_bytes: int,
     old: Path | None,
     progress: Callable[[int, int], None],
-) -> RestoredCopy:
+) -> RestoredBackup:
     """See :meth:`veil.backups.engine.BackupEngine.restore`."""
     listing = await _listing(session, copy)
     beside = directory.with_name(f".{directory.name}.restoring")
@@ -62,10 +62,10 @@ async def restore_copy(
     finally:
         await asyncio.to_thread(remove_tree, beside)
     progress(listing.total_bytes, listing.total_bytes)
-    return RestoredCopy(copy=copy, files=listing.files, size_bytes=listing.total_bytes, missing=missing)
+    return RestoredBackup(copy=copy, files=listing.files, size_bytes=listing.total_bytes, missing=missing)
 
 
-async def restore_obstacle(session: ResticSession, copy: StoredCopy, directory: Path, *, size_bytes: int) -> str:
+async def restore_obstacle(session: ResticSession, copy: StoredBackup, directory: Path, *, size_bytes: int) -> str:
     """Returns why :func:`restore_copy` would refuse ``copy``, which was just made of ``directory``; empty if it would not."""
     written_bytes = await asyncio.to_thread(tree_bytes, directory, inodes_count=True, holes_count=True)
     if written_bytes == UNCOUNTABLE:
@@ -83,7 +83,7 @@ async def restore_obstacle(session: ResticSession, copy: StoredCopy, directory: 
     )
 
 
-async def _listing(session: ResticSession, copy: StoredCopy) -> CopyListing:
+async def _listing(session: ResticSession, copy: StoredBackup) -> BackupListing:
     path = session.scratch / "listing"
     with path.open("wb") as file:
 
@@ -95,13 +95,13 @@ async def _listing(session: ResticSession, copy: StoredCopy) -> CopyListing:
         outcome = await session.attempt("ls", "--no-lock", "--json", "--", copy.id, line=write)
     if outcome.code:
         raise session.failure(outcome)
-    listing = CopyListing(path)
+    listing = BackupListing(path)
     await asyncio.to_thread(listing.survey)
     return listing
 
 
 def _watch(
-    session: ResticSession, target: Path, listing: CopyListing, size_bytes: int, progress: Callable[[int, int], None]
+    session: ResticSession, target: Path, listing: BackupListing, size_bytes: int, progress: Callable[[int, int], None]
 ) -> SpaceWatch:
     """Raises BackupFailed if the listing says that the copy does not fit. It may lie, so the watch measures what is written."""
     loop, reserve_bytes = asyncio.get_running_loop(), session.settings.free_mib << 20
@@ -129,7 +129,7 @@ def _pattern(path: str) -> str:
     return re.sub(r"([*?\[\]\\])", r"\\\1", path)
 
 
-def _verify(session: ResticSession, outcome: ResticOutcome, listing: CopyListing, restored: Path) -> tuple[str, ...]:
+def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListing, restored: Path) -> tuple[str, ...]:
     """Returns what was left out. Raises BackupFailed unless all files are there with their contents."""
     complaints = [(found[1].removeprefix(TARGET), found[2]) for line in outcome.complaints if (found := _COMPLAINT.search(line))]
     attributes = sorted({path for path, why in complaints if _ATTRIBUTE.search(why)})

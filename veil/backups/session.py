@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil.backups import jail
-from veil.backups.copies import StoredCopy, read_snapshots
 from veil.backups.diagnosis import explained, is_absent
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import AUTHORITIES, CACHE, REPOSITORY, RESTIC, SSH, SSH_LOG, invocation
 from veil.backups.process import ResticOutcome, ResticProcess
 from veil.backups.relay import RepositoryRelay, inside_address
 from veil.backups.secret import ClaimRepository, FolderPlace, SftpPlace
+from veil.backups.snapshots import StoredBackup, read_snapshots
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.config import BackupSettings
 from veil.outbound.hosts import Hosts
@@ -96,7 +96,7 @@ class ResticSession:
         """Returns why a command failed."""
         return explained(outcome.code, outcome.complaints, self.repository)
 
-    async def snapshots(self) -> tuple[tuple[StoredCopy, ...], tuple[str, ...]] | None:
+    async def snapshots(self) -> tuple[tuple[StoredBackup, ...], tuple[str, ...]] | None:
         """Returns the copies and the ids of unproven snapshots; None if there is no repository. No lock is in the way."""
         if isinstance(self.repository.place, FolderPlace) and not self.folder:
             return None

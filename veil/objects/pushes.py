@@ -8,10 +8,10 @@ each content that arrives gives the others of that member their time anew.
 import asyncio
 from collections import defaultdict
 
+from veil.deadlines import Deadline
 from veil.errors import DeadlineExceeded
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
-from veil.patience import Patience
 from veil.types import Digest, PeerId
 
 AT_ONCE = 8
@@ -30,7 +30,7 @@ class Pushes:
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
         self._room: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(AT_ONCE))  # noqa: TID251 - one for each member
-        self._patience: defaultdict[PeerId, set[Patience]] = defaultdict(set)
+        self._deadlines: defaultdict[PeerId, set[Deadline]] = defaultdict(set)
         """The time limits of the pushes that are on their way to each member."""
         self._given_up_s: dict[PeerId, float] = {}
         """When each member was last given up, by the event loop's clock."""
@@ -46,14 +46,14 @@ class Pushes:
         async with self._room[peer]:
             if self._given_up_s.get(peer, asked_s) > asked_s:
                 raise _silent(peer)
-            on_their_way = self._patience[peer]
+            on_their_way = self._deadlines[peer]
             try:
-                async with Patience(SILENCE_MAX_S) as patience:
-                    on_their_way.add(patience)
+                async with Deadline(SILENCE_MAX_S) as deadline:
+                    on_their_way.add(deadline)
                     try:
                         await self._mesh.push(digest, peer, deadline_s=PUSH_MAX_S)
                     finally:
-                        on_their_way.discard(patience)
+                        on_their_way.discard(deadline)
             except TimeoutError as error:
                 self._given_up_s[peer] = now()
                 raise _silent(peer) from error

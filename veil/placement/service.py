@@ -50,7 +50,6 @@ from veil.placement.effects import (
     Send,
     TakeTurn,
 )
-from veil.placement.letters import LETTER, Letters
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
 from veil.placement.log.bystanders import bystanders
@@ -59,6 +58,7 @@ from veil.placement.outbox import ATTEMPT_S, Outbox
 from veil.placement.pad_work import PadWork
 from veil.placement.ports import CapacityPort, ClusterView, EpochParts, PlacementJournal, ReportPort, WantedReplica
 from veil.placement.reasons import DELETED
+from veil.placement.renewal_batches import UNPADDED, RenewalBatches
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import PlacementSettings
@@ -152,7 +152,7 @@ class PlacementService:
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
         self._outbox = Outbox(mesh, self._local, receive=self._hear_itself, spawn=self._spawn)
-        self._letters = Letters(
+        self._renewal_batches = RenewalBatches(
             mesh,
             node.clock,
             node.identity.peer_id,
@@ -174,7 +174,7 @@ class PlacementService:
         """Begins to answer and to act. The mesh has been started."""
         self._mesh.serve(ROUND, partial(self._serve_one, ROUND))
         self._mesh.serve(RENEW, self._serve_renewal)
-        self._mesh.serve(LETTER, self._letters.serve)
+        self._mesh.serve(UNPADDED, self._renewal_batches.serve)
         self._mesh.serve(PENDING, partial(self._serve_one, PENDING))
         self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
         self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
@@ -420,7 +420,7 @@ class PlacementService:
                 case Send():
                     self._outbox.add(effect)
                 case AskRenewal():
-                    self._letters.add(effect)
+                    self._renewal_batches.add(effect)
                 case AskHoldings():
                     self._spawn(self._ask_holdings(effect))
                 case AnnounceHolding():

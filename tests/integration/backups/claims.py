@@ -12,10 +12,10 @@ import pytest
 
 from tests.integration.backups.repositories import WrittenRepository
 from veil.backups.checked_claims import CHECKED, LocalClaim
-from veil.backups.copies import MadeCopy, RestoredCopy, StoredCopy
 from veil.backups.engine import BackupEngine
 from veil.backups.failures import BackupFailed
 from veil.backups.secret import ClaimRepository, claim_password, claim_secret, parse_repository
+from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
 from veil.config import BackupSettings
 
 TOOLS = Path(__file__).parents[3] / ".setup"
@@ -51,13 +51,13 @@ class CopiedClaim:
     def engine(self) -> BackupEngine:
         return BackupEngine(self.settings, self.home / "node")
 
-    async def copy(self, keep: int = 1, **options: Any) -> MadeCopy:
+    async def copy(self, keep: int = 1, **options: Any) -> MadeBackup:
         return await self.engine.copy(self.checked, keep=keep, **options)
 
-    async def copies(self) -> tuple[StoredCopy, ...]:
+    async def copies(self) -> tuple[StoredBackup, ...]:
         return await self.engine.copies(self.checked)
 
-    async def restore(self, size_bytes: int = 64 << 20, **options: Any) -> RestoredCopy:
+    async def restore(self, size_bytes: int = 64 << 20, **options: Any) -> RestoredBackup:
         return await self.engine.restore(self.checked, size_bytes=size_bytes, **options)
 
     def is_untouched(self) -> bool:

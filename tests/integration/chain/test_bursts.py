@@ -16,7 +16,7 @@ from veil.chain.endpoints.failover import HEAD_CALL
 from veil.chain.events import informer
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
-from veil.chain.transactions import departures
+from veil.chain.transactions import sending
 from veil.chain.transactions.signer import LocalSigner
 from veil.types import Generation
 from veil.wire.objects import object_id
@@ -83,7 +83,7 @@ async def test_hundreds_of_changes_are_no_contradiction(clients: list[RegistryCh
     monkeypatch.setattr(informer, "MISMATCH_ATTEMPTS", 1)
     monkeypatch.setattr(informer, "HURRIES", 10**6)  # a block takes as long as this machine is busy
     for client in clients:
-        client.sender._departures._batcher._most = 1
+        client.sender._batches._batcher._most = 1
     readings = [Reading(client) for client in clients]
 
     async def create_and_delete(client: RegistryChain, space: str, index: int) -> None:
@@ -159,7 +159,7 @@ async def test_what_is_sent_at_once_leaves_together(clients: list[RegistryChain]
     refused, *made = await asyncio.gather(wrong, *rest, return_exceptions=True)
     assert type(refused).__name__ == "Conflict"
     assert made == [1] * 100
-    least = -(-101 // departures.TOGETHER_MAX)
+    least = -(-101 // sending.TOGETHER_MAX)
     assert requests.count("eth_estimateGas") == requests.count("eth_sendRawTransaction") == least
 
 

@@ -17,7 +17,7 @@ from tests.integration.chain.liar import Answer, liar
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions import departures
+from veil.chain.transactions import sending
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, Refused
@@ -79,12 +79,12 @@ async def test_what_waits_long_is_mined_once_and_said_to_be(pool: Pool, profile:
     """It is sent again all the time, and refused as known in each client's words."""
     signer = await pool.account()
     async with answering(profile, pool.chain.rpc_url) as endpoint:
-        sending = asyncio.create_task(send(endpoint.url, signer))
+        task = asyncio.create_task(send(endpoint.url, signer))
         async with asyncio.timeout(ENOUGH_S):
             while endpoint.calls["eth_sendRawTransaction"] <= 3:
                 await asyncio.sleep(0.02)
         await pool.mine()
-        await sending
+        await task
     assert await pool.nonce(signer) == 1
 
 
@@ -122,16 +122,16 @@ async def test_a_pool_s_minimum_is_offered(pool: Pool, text: str) -> None:
     """What it asks for shows in no other answer; nobody else has the nonce."""
     signer, least_wei, offered = await pool.account(), 5 * 10**9, []
     async with floor(pool.chain.rpc_url, text, least_wei, offered) as url:
-        sending = asyncio.create_task(send(url, signer))
+        task = asyncio.create_task(send(url, signer))
         await pool.waits(signer)
         await pool.mine()
-        await sending
+        await task
     assert least_wei <= offered[-1] < 2 * least_wei
     assert offered == sorted(offered)
 
 
 async def test_a_fee_that_no_pool_takes_is_named(pool: Pool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(departures, "NONCE_ATTEMPTS", 3)
+    monkeypatch.setattr(sending, "NONCE_ATTEMPTS", 3)
     async with floor(pool.chain.rpc_url, "transaction underpriced", 10**18, []) as url:
         with pytest.raises(ChainUnavailable, match=r"wants higher fees than .* gwei: transaction underpriced"):
             await send(url, await pool.account())
@@ -171,9 +171,9 @@ async def test_an_endpoint_that_is_away_fails_no_transaction(pool: Pool) -> None
 
     signer = await pool.account()
     async with liar(pool.chain.rpc_url, leave) as url:
-        sending = asyncio.create_task(send(url, signer))
+        task = asyncio.create_task(send(url, signer))
         await pool.waits(signer)
         await pool.mine(after_s=7)
         back.set()
-        await sending
+        await task
     assert await pool.nonce(signer) == 1

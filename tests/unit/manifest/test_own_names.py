@@ -16,8 +16,8 @@ from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.kubernetes.volume_claims import asked_of
 from veil.manifest.validation.validate import read, validate_object
 from veil.rollout.instance import STOPPED
-from veil.rollout.lives import BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE
 from veil.rollout.names import TEMPLATE_GENERATION
+from veil.rollout.pod_identity import BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE
 from veil.types import Obj
 
 NO_NETWORK, DAILY = {"veil.dev/network": "none"}, {"veil.dev/backup": "daily"}

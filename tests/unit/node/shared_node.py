@@ -16,7 +16,7 @@ from tests.unit.agent.host import FakePlugins, Host, instance
 from tests.unit.node.world import World
 from veil.agent.plan.keys import DesiredInstance
 from veil.backups.checked_claims import LocalClaim
-from veil.backups.copies import MadeCopy, RestoredCopy, StoredCopy
+from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
 from veil.config import BackupSettings
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
@@ -35,7 +35,7 @@ from veil.wire.steering import Steering
 HERE, UID = "a" * 32, bytes(range(16))
 STEP_S, TRANSFER_S, SLOW_S = 0.2, 1.0, 5 * 3600
 """How long a step on the machine takes, a transfer, and anything that has "slow" in its name."""
-COPY = StoredCopy(id="c0", time_s=1)
+COPY = StoredBackup(id="c0", time_s=1)
 
 
 class TimedHook(FakeSession):
@@ -78,13 +78,13 @@ class TimedLinks(FakePlugins):
 
 
 class TimedRestic:
-    async def copy(self, claim: LocalClaim, **options: object) -> MadeCopy:
+    async def copy(self, claim: LocalClaim, **options: object) -> MadeBackup:
         await asyncio.sleep(SLOW_S if "slow" in claim.repository.claim else TRANSFER_S)
-        return MadeCopy(copy=COPY, kept=(COPY,), added_bytes=1)
+        return MadeBackup(copy=COPY, kept=(COPY,), added_bytes=1)
 
-    async def restore(self, claim: LocalClaim, **options: object) -> RestoredCopy:
+    async def restore(self, claim: LocalClaim, **options: object) -> RestoredBackup:
         await self.copy(claim)
-        return RestoredCopy(copy=COPY, files=1, size_bytes=1)
+        return RestoredBackup(copy=COPY, files=1, size_bytes=1)
 
 
 class SharedNode(Host):

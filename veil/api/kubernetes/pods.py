@@ -8,7 +8,7 @@ import uuid
 from veil.manifest.pod_labels import given_labels
 from veil.manifest.runtime_class import class_of
 from veil.manifest.sidecars import is_sidecar
-from veil.rollout.lives import BEGUN_ANEW, ENDING_SINCE
+from veil.rollout.pod_identity import BEGUN_ANEW, ENDING_SINCE
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.claims import claim_name
 from veil.wire.peers.containers import OOM_KILLED

@@ -8,8 +8,8 @@ from veil import __version__
 from veil.ceremony.committee import Committee, agree
 from veil.ceremony.dealing import Dealt
 from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.joint.conduct import DealerTask, conduct, give_up, own_files, prepare
 from veil.ceremony.joint.files import unfinished_epoch
+from veil.ceremony.joint.lifecycle import DealerTask, give_up, own_files, prepare, run_attempt
 from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
 from veil.ceremony.joint.mathematics import JointMathematics
 from veil.ceremony.joint.outcome import check_out
@@ -71,7 +71,7 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
             circuits=tuple((one.name, sha256(mathematics.terms.layout.client)) for one in asked.circuits),
         )
         task = DealerTask(terms=terms, committee=committee, names=request.dealers, mathematics=mathematics, out=out)
-        epoch = await conduct(site, files, task, SystemRandom())
+        epoch = await run_attempt(site, files, task, SystemRandom())
         _, store = load_epoch(out)
         size_bytes = sum(len(store.read(blob)) for blob in {*blobs_of(epoch), digest(epoch)})
     return Dealt(epoch, digest(epoch), agreement.abstaining, size_bytes)

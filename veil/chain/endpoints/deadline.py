@@ -8,18 +8,18 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
-from veil.patience import Patience
+from veil.deadlines import Deadline
 
 
 @asynccontextmanager
-async def patience(silence_s: float, busy_max_s: float, ask_short: Callable[[], Awaitable[object]]) -> AsyncIterator[None]:
+async def call_deadline(silence_s: float, busy_max_s: float, ask_short: Callable[[], Awaitable[object]]) -> AsyncIterator[None]:
     """Ends what is within with TimeoutError after ``silence_s``, or after ``busy_max_s`` where ``ask_short`` is answered.
 
     ``ask_short`` is called when half of the time is over. What it raises is no answer.
     """
     loop = asyncio.get_running_loop()
     looking: list[asyncio.Task[None]] = []
-    async with asyncio.timeout(max(silence_s, busy_max_s)), Patience(silence_s) as limit:
+    async with asyncio.timeout(max(silence_s, busy_max_s)), Deadline(silence_s) as limit:
 
         async def look() -> None:
             while True:

@@ -18,7 +18,7 @@ import aiohttp
 import msgspec
 
 from veil.chain.endpoints import refusals
-from veil.chain.endpoints.deadline import patience
+from veil.chain.endpoints.deadline import call_deadline
 from veil.errors import ChainUnavailable
 from veil.types import Clock, SystemClock
 
@@ -262,7 +262,7 @@ class Rpc:
 
     async def _exchange(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
         """Raises TimeoutError, OSError, aiohttp.ClientError."""
-        async with patience(self._deadline_s, self._busy_max_s, self._ask_short):
+        async with call_deadline(self._deadline_s, self._busy_max_s, self._ask_short):
             return await self._send(data)
 
     async def _ask_short(self) -> None:

@@ -8,10 +8,10 @@ endpoint says of an unknown transaction is never signed.
 import logging
 from collections.abc import Sequence
 
-from veil.chain.transactions.departures import Departures, Market, TransactionRequest
 from veil.chain.transactions.fees import Fees
 from veil.chain.transactions.flight import Flight
 from veil.chain.transactions.judgement import NotTaken
+from veil.chain.transactions.sending import Market, TransactionBatches, TransactionRequest
 from veil.chain.transactions.signer import Signer
 from veil.errors import Refused, VeilError
 from veil.types import Clock
@@ -37,8 +37,8 @@ GAS_FOR_NOTHING = 21_000
 class Replacements:
     """Raises the fees of one account's transactions, each at most once in ``after_s``. Raises ChainUnavailable."""
 
-    def __init__(self, departures: Departures, signer: Signer, clock: Clock, *, after_s: float) -> None:
-        self._departures = departures
+    def __init__(self, batches: TransactionBatches, signer: Signer, clock: Clock, *, after_s: float) -> None:
+        self._batches = batches
         self._signer = signer
         self._clock = clock
         self._after_s = after_s
@@ -63,15 +63,15 @@ class Replacements:
 
     async def raise_fees(self, flight: Flight) -> bool:
         """Sends it again with higher fees, where that may help. False if the pool, the balance or the ceiling forbids it."""
-        price = (await self._departures.market()).price
+        price = (await self._batches.market()).price
         flight.sent_s = self._clock.monotonic_s()
         if len(flight.versions) > REPLACEMENTS_MAX and not price.is_above(flight.fees):
             return True
         try:
-            fees = self._departures.ceiling(flight.gas).after(flight.fees, price)
+            fees = self._batches.ceiling(flight.gas).after(flight.fees, price)
             transaction = flight.transaction | fees.fields
             newer = Flight(transaction, await self._signer.sign_transaction(transaction), flight.sent_s)
-            await self._departures.hand_over(newer)
+            await self._batches.hand_over(newer)
         except NotTaken:
             return False
         except VeilError as error:
@@ -92,17 +92,17 @@ class Replacements:
         for nonce, flight in sorted(self._unawaited.items()):
             if nonce not in nonces or not self.is_due(flight):
                 continue
-            if not await self._departures.is_known(flight) or not await self.raise_fees(flight):
+            if not await self._batches.is_known(flight) or not await self.raise_fees(flight):
                 self.forget(nonce)  # another may have its place, or a filler is all that the account may pay for
         if nonces.start not in self._unawaited:
-            await self._outbid(nonces.start, await self._departures.market())
+            await self._outbid(nonces.start, await self._batches.market())
 
     async def fill(self, nonce: int) -> None:
         """Sends a filler with a nonce that no transaction has."""
         logger.warning("%s: nonce %d is used by no transaction: filling it", self._signer.address, nonce)
-        price = (await self._departures.market()).price
+        price = (await self._batches.market()).price
         try:
-            await self._send_filler(nonce, [self._departures.ceiling(GAS_FOR_NOTHING).first(price)])
+            await self._send_filler(nonce, [self._batches.ceiling(GAS_FOR_NOTHING).first(price)])
         except Refused as error:
             logger.warning("nonce %d is not filled: %s", nonce, error.message)
 
@@ -115,7 +115,7 @@ class Replacements:
             return
         logger.warning("%s: an unknown transaction with nonce %d holds up later ones: cancelling it", self._signer.address, nonce)
         try:
-            if await self._send_filler(nonce, self._departures.ceiling(GAS_FOR_NOTHING).bids(market.price)):
+            if await self._send_filler(nonce, self._batches.ceiling(GAS_FOR_NOTHING).bids(market.price)):
                 return
         except VeilError as error:
             logger.warning("the transaction with nonce %d is not cancelled: %s", nonce, error.message)
@@ -125,9 +125,9 @@ class Replacements:
         """True if the pool accepts one of the offers, which are tried in their order."""
         nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
         for fees in offers:
-            filler = await self._departures.sign(nothing, nonce, fees)
+            filler = await self._batches.sign(nothing, nonce, fees)
             try:
-                await self._departures.hand_over(filler)
+                await self._batches.hand_over(filler)
             except NotTaken:
                 logger.debug("nonce %d cannot be filled for %d wei per gas", nonce, fees.most)
                 continue

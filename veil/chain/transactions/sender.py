@@ -1,6 +1,6 @@
 """Sends one account's transactions, and follows each to its receipt.
 
-They leave as :mod:`veil.chain.transactions.departures` says; a transaction that loses a race for a nonce takes the next one.
+They leave as :mod:`veil.chain.transactions.sending` says; a transaction that loses a race for a nonce takes the next one.
 While one waits the sender looks what became of it: another transaction used the nonce (then it is sent with a new one), the pool
 forgot it (the same again), it stays there or waits behind another (:mod:`veil.chain.transactions.replacements`).
 Where the pool accepts one transaction at a time, the others wait here for their turn. geth may instead answer as if it
@@ -18,11 +18,11 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
 from veil.chain.transactions.batching import Batcher, closed
-from veil.chain.transactions.departures import NONCE_ATTEMPTS, Departures, TransactionRequest, with_margin
 from veil.chain.transactions.flight import GAP_FILLS_MAX, Flight
 from veil.chain.transactions.judgement import NonceTaken, NotTaken, OneAtATime, TooCheap
 from veil.chain.transactions.receipts import RpcReceipt, SentReceipt
 from veil.chain.transactions.replacements import Replacements
+from veil.chain.transactions.sending import NONCE_ATTEMPTS, TransactionBatches, TransactionRequest, with_margin
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, DeadlineExceeded, Refused, VeilError
 from veil.types import Address, Clock, SystemClock
@@ -73,8 +73,8 @@ class Sender:
         self._deadline_s = deadline_s
         self._check_every_s = check_every_s
         self._clock = clock or SystemClock()
-        self._departures = Departures(endpoints, signer, self._clock, fee_max_wei)
-        self._replacements = Replacements(self._departures, signer, self._clock, after_s=replace_after_s)
+        self._batches = TransactionBatches(endpoints, signer, self._clock, fee_max_wei)
+        self._replacements = Replacements(self._batches, signer, self._clock, after_s=replace_after_s)
         self._turn = asyncio.Lock()
         """Is held by the next transaction to leave, while the pool accepts one at a time."""
         self._receipts = Batcher(self._read_receipts, most=2 * LOOKED_AFTER, name="read receipts")
@@ -86,12 +86,12 @@ class Sender:
 
     def limit_fees(self, fee_max_wei: int | None) -> None:
         """Sets the most that one transaction may cost (VEIL_CHAIN_FEE_MAX); None for the default."""
-        self._departures.fee_max_wei = fee_max_wei
+        self._batches.fee_max_wei = fee_max_wei
 
     async def close(self) -> None:
         """Stops sending. What was sent may still be mined; callers that wait for it get ChainUnavailable."""
         self._closed = True
-        await self._departures.close()
+        await self._batches.close()
         await self._receipts.close()
 
     async def send(
@@ -130,7 +130,7 @@ class Sender:
         begun_s = self._clock.monotonic_s()
         if not self._turn.locked():
             with contextlib.suppress(OneAtATime):
-                return await self._departures.leave(request)
+                return await self._batches.send(request)
         async with self._turn:
             return await self._leave_alone(request, begun_s)
 
@@ -141,7 +141,7 @@ class Sender:
             used, free = await self._nonces()
             if used >= free:
                 with contextlib.suppress(OneAtATime):
-                    return await self._departures.leave(request)
+                    return await self._batches.send(request)
             elif not self._waiting and checked + self._check_every_s < now:
                 checked = now
                 await self._replacements.clear(range(used, free))
@@ -169,7 +169,7 @@ class Sender:
         finally:
             self._waiting.remove(flight.nonce)
         if receipt is not None:
-            self._departures.landed(flight.nonce)
+            self._batches.landed(flight.nonce)
             self._landed_s = self._clock.monotonic_s()
         return receipt
 
@@ -189,7 +189,7 @@ class Sender:
                     checked = now
                     if not await self._can_be_mined(flight):
                         receipt = await self._settled(flight)
-                        if receipt is not None or not await self._departures.is_known(flight):
+                        if receipt is not None or not await self._batches.is_known(flight):
                             return receipt
                 if first and now <= deadline and self._replacements.is_due(flight):
                     await self._replacements.raise_fees(flight)
@@ -244,7 +244,7 @@ class Sender:
         if flight.nonce == self._waiting[0]:
             await self._clear_before(flight, used, free)
         try:
-            await self._departures.hand_over(flight)
+            await self._batches.hand_over(flight)
         except NonceTaken:
             return True
         except TooCheap:

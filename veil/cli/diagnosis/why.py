@@ -301,8 +301,8 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
 
 def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
     """A replica's status says only that its data is not there for it. Its claims say whether their owner has to decide."""
+    from veil.cli.diagnosis.backup_notes import backup_notes
     from veil.cli.diagnosis.claim_notes import claims_in, condition_of, waiting_notes
-    from veil.cli.diagnosis.copy_notes import copy_notes
     from veil.client.kinds import CLAIMS, INSTANCES, NODES
 
     workload = _workload_of(client, where, diagnosis)
@@ -313,7 +313,7 @@ def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         return diagnosis._replace(notes=tuple(waiting_notes(claims)))
     replica = (client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}})["spec"].get("replica", 0)
     notes = data_notes(workload, replica, client.list(NODES)["items"])
-    return diagnosis._replace(notes=(*notes, *copy_notes(workload, replica, claims)))
+    return diagnosis._replace(notes=(*notes, *backup_notes(workload, replica, claims)))
 
 
 def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from veil.backups.copies import before_losses
+from veil.backups.snapshots import before_losses
 from veil.errors import InvalidInput, NotFound, RestoreNeedsConfirmation
 from veil.manifest.claims import as_own, claims_of
 from veil.store.backup_records import BackedClaim, BackupState
@@ -29,7 +29,7 @@ def is_due(claim: BackedClaim, state: BackupState, now_s: float) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClaimCopies:
+class ClaimBackups:
     """Holds a claim's copies, the oldest first, and what a restore would replace."""
 
     name: str
@@ -48,7 +48,7 @@ class ClaimCopies:
         return next(iter(before_losses(self.copies[: self.copies.index(copy) + 1])), None)
 
 
-def copy_to_restore(known: ClaimCopies, at: str, *, confirmed: bool) -> ListedCopy:
+def copy_to_restore(known: ClaimBackups, at: str, *, confirmed: bool) -> ListedCopy:
     """Returns the copy of :func:`chosen_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
 
     Raises RestoreNeedsConfirmation for a doubtful one that is not ``confirmed``, and what that function raises.
@@ -66,7 +66,7 @@ def copy_to_restore(known: ClaimCopies, at: str, *, confirmed: bool) -> ListedCo
     )
 
 
-def _doubt(known: ClaimCopies, copy: ListedCopy, *, is_named: bool) -> str:
+def _doubt(known: ClaimBackups, copy: ListedCopy, *, is_named: bool) -> str:
     """Returns what speaks against a copy. Where nothing can be lost, only a choice that the user did not make is doubted."""
     has_data, is_emptied = known.has_files or known.is_waiting, known.fuller_than(copy) is not None
     if not copy.size_bytes and has_data:

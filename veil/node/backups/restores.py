@@ -20,7 +20,7 @@ from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, R
 from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import goes_by_claims
-from veil.node.backups.choice import ClaimCopies, bound_together, copy_to_restore
+from veil.node.backups.choice import ClaimBackups, bound_together, copy_to_restore
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
 from veil.objects.claims.of_replicas import lacking_claims
@@ -50,7 +50,7 @@ class Restores:
         self._random = random
 
     async def order(
-        self, claim: BackedClaim, at: str, copies_of: Callable[[BackedClaim], Awaitable[ClaimCopies]], *, confirmed: bool
+        self, claim: BackedClaim, at: str, copies_of: Callable[[BackedClaim], Awaitable[ClaimBackups]], *, confirmed: bool
     ) -> None:
         """Records the order. Raises NotFound, Conflict, InvalidInput, RestoreNeedsConfirmation, and changes nothing then."""
         if is_terminating(claim.stored):

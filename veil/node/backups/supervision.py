@@ -8,11 +8,11 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from veil.backups.copies import CANNOT_RESTORE
+from veil.backups.snapshots import CANNOT_RESTORE
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
-from veil.node.backups.choice import RETRY_S, ClaimCopies, is_due
+from veil.node.backups.choice import RETRY_S, ClaimBackups, is_due
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
 from veil.node.backups.restores import Restores
@@ -145,7 +145,7 @@ class BackupSupervision:
         report_of_job = job and {"done": job.task.done(), "step": job.step, "error": job.error, "notes": [*job.notes]}
         return report | {
             "status": backup_status(claim, state),
-            "items": _shown(ClaimCopies(name=name, copies=state.copies, earlier=state.earlier)),
+            "items": _shown(ClaimBackups(name=name, copies=state.copies, earlier=state.earlier)),
             "notes": [],
             "copying": report_of_job,
             "restoreStep": restoring.error or restoring.step if restoring else "",
@@ -155,10 +155,10 @@ class BackupSupervision:
         known = await self._copies(self._claim(namespace, name))
         return self.report(namespace, name) | {"items": _shown(known), "notes": [known.note] if known.note else []}
 
-    async def _copies(self, claim: BackedClaim) -> ClaimCopies:
+    async def _copies(self, claim: BackedClaim) -> ClaimBackups:
         """Asks the repository, through the claim's node or else from here. The record answers where that fails."""
         place = claim.place if self._errands.node_at(claim.place) else self._standing.place
-        known = partial(ClaimCopies, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
+        known = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
             said = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)
             is_empty = not claim.place or (place == claim.place and said.is_empty)
@@ -189,7 +189,7 @@ class BackupSupervision:
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
             )
 
-        async def copies_of(claim: BackedClaim) -> ClaimCopies:
+        async def copies_of(claim: BackedClaim) -> ClaimBackups:
             known = await self._copies(claim)
             if known.note and not known.copies:
                 raise NotFound(f"no copy of {claim.name} is known, so nothing was changed", hint=known.note)
@@ -243,7 +243,7 @@ def _key(claim: BackedClaim) -> _Key:
     return claim.namespace, claim.name
 
 
-def _shown(known: ClaimCopies) -> list[Obj]:
+def _shown(known: ClaimBackups) -> list[Obj]:
     return [
         {"id": one.id, "time": rfc3339(one.at_s), "sizeBytes": one.size_bytes, "emptied": known.fuller_than(one) is not None}
         | ({} if known.earlier is None else {"ofEarlierClaim": one.id in known.earlier})

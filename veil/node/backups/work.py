@@ -9,9 +9,9 @@ from functools import partial
 import msgspec
 
 from veil.backups.checked_claims import LocalClaim
-from veil.backups.copies import MadeCopy, StoredCopy
 from veil.backups.engine import BackupEngine
 from veil.backups.secret import claim_secret, parse_repository
+from veil.backups.snapshots import MadeBackup, StoredBackup
 from veil.config import BackupSettings
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
 from veil.node.backups.directories import note_restore, place_aside, was_replaced
@@ -69,7 +69,7 @@ class ClaimWork:
         self._slots = NamespaceSlots(settings.at_once, "the job")
         self._slot_max_s = settings.timeout_s + 3 * STOP_WAIT_S
         """A restore stops programs before and after restic runs. The limits of its steps come first, and say more."""
-        self._copying: dict[asyncio.Task[MadeCopy], str] = {}
+        self._copying: dict[asyncio.Task[MadeBackup], str] = {}
         """The running copies, each with its namespace."""
 
     async def carry_out(self, sender: PeerId, order: BackupOrder, tell: Tell) -> BackupAnswer:
@@ -165,7 +165,7 @@ def _tell_bytes(tell: Tell, step: str, done_bytes: int, total_bytes: int) -> Non
     tell("checking" if is_whole else f"{step}: {done_bytes * 10 // total_bytes * 10} % of {total_bytes / 2**20:.0f} MiB")
 
 
-def _result(order: BackupOrder, copies: Sequence[StoredCopy], notes: Sequence[str] = ()) -> BackupAnswer:
+def _result(order: BackupOrder, copies: Sequence[StoredBackup], notes: Sequence[str] = ()) -> BackupAnswer:
     newest = copies[-COPIES_LISTED_MAX:]
     return BackupAnswer(
         done=True,

@@ -21,8 +21,8 @@ from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
-from veil.rollout.lives import changed, heard
 from veil.rollout.names import instance_name
+from veil.rollout.pod_identity import changed, heard
 from veil.rollout.state import TERMINATING
 from veil.rollout.status import withheld_status, workload_status
 from veil.rollout.surplus import surplus_of

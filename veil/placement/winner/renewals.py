@@ -2,7 +2,7 @@
 
 Renewals go to all ranks that may act for the shard, so that the rank that takes over has heard of the binding or will within a
 cadence. Only one of those ranks can end a binding, by its reply. All that a node holds is renewed at the same moment, so that
-one message can carry it (:mod:`veil.placement.letters`); each node has its own moment.
+one message can carry it (:mod:`veil.placement.renewal_batches`); each node has its own moment.
 """
 
 from collections.abc import Iterable

@@ -92,7 +92,7 @@ def _job_pause_s(controller: ControllerView, record: PodRecord) -> float:
     return min(JOB_PAUSE_MAX_S, JOB_PAUSE_FIRST_S * 2.0 ** min(ended - 1, 16)) if ended else 0.0
 
 
-class PodPatience:
+class HindranceDeadline:
     """Tracks the hindrances of one Instance over time. Once given up, it stays so until nothing hinders it."""
 
     def __init__(self) -> None:

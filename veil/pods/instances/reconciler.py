@@ -26,7 +26,7 @@ from veil.pods.instances.decisions import (
     template_digest,
     was_never_tried,
 )
-from veil.pods.instances.hindrances import Hindrance, Obstacle, PodPatience, hindrance_of
+from veil.pods.instances.hindrances import Hindrance, HindranceDeadline, Obstacle, hindrance_of
 from veil.pods.instances.records import PodRecord, PodRecords
 from veil.pods.instances.removal import LOOK_AGAIN_S, Removal
 from veil.pods.instances.starts import PodStarts
@@ -46,7 +46,7 @@ class _Tracked:
     desired: DesiredInstance
     plan: InstancePlan
     template: str
-    patience: PodPatience = field(default_factory=PodPatience)
+    deadline: HindranceDeadline = field(default_factory=HindranceDeadline)
 
 
 class PodReconciler:
@@ -81,7 +81,7 @@ class PodReconciler:
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
-        return frozenset(key for key, one in self._tracked.items() if one.patience.is_over)
+        return frozenset(key for key, one in self._tracked.items() if one.deadline.is_over)
 
     def plans(self) -> list[InstancePlan]:
         return [one.plan for one in self._tracked.values()]
@@ -114,7 +114,9 @@ class PodReconciler:
             plan = plan_for_pod(desired, self._setup.surroundings.node)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             raise InvalidInput(f"its template cannot be run: {type(error).__name__}") from error
-        tracked = _Tracked(desired, plan, template_digest(desired), before.patience if before is not None else PodPatience())
+        tracked = _Tracked(
+            desired, plan, template_digest(desired), before.deadline if before is not None else HindranceDeadline()
+        )
         self._tracked[desired.key] = tracked
         return tracked
 
@@ -140,7 +142,7 @@ class PodReconciler:
         if key in self._records:
             await asyncio.to_thread(self._records.remove, key)
         if (tracked := self._tracked.get(key)) is not None:
-            tracked.patience = PodPatience()
+            tracked.deadline = HindranceDeadline()
         is_over = await self._removal.step(key, self.grace.of(key, asked_s))
         await self._starts.tell_address(key, self._workloads.of(key))
         if is_over:
@@ -167,7 +169,7 @@ class PodReconciler:
             return LOOK_AGAIN_S
         record = noted(before, tracked.plan, view) if view.controller is not None else before
         if (end := final_report(tracked.plan, view, record, self._clock.now_s())) is not None:
-            tracked.patience = PodPatience()
+            tracked.deadline = HindranceDeadline()
             return await self._report(key, structs.replace(record, end=end.status, end_said=end.said), end, None)
         refusal, is_local = image_refusal(tracked.plan, self._setup.image_policy)
         if refusal is None:
@@ -185,7 +187,7 @@ class PodReconciler:
             await self._workloads.switch(view.controller, runs=False)
         now_s, is_permitted = self._clock.now_s(), desired.starts and desired.runs
         is_refused = is_permitted and desired.has_claims and refusal is not None
-        tracked.patience.look(Hindrance(Obstacle.REFUSED) if is_refused and is_local else None, now_s)
+        tracked.deadline.look(Hindrance(Obstacle.REFUSED) if is_refused and is_local else None, now_s)
         if is_refused and refusal is not None:
             return await self._report(key, record, waiting_report(*refusal, record, now_s), LOOK_AGAIN_S)
         last = self._assignments.statuses.get(key)
@@ -201,7 +203,7 @@ class PodReconciler:
         if delay.reason:
             report = waiting_report(delay.reason, delay.message, record, now_s)
         else:
-            report = present_report(tracked.plan, InstanceView(), record, now_s, is_given_up=tracked.patience.is_over)
+            report = present_report(tracked.plan, InstanceView(), record, now_s, is_given_up=tracked.deadline.is_over)
         return await self._report(key, record, report, delay.again_s)
 
     async def _watch(self, tracked: _Tracked, view: InstanceView, record: PodRecord) -> float | None:
@@ -209,7 +211,7 @@ class PodReconciler:
         key, now_s = tracked.desired.key, self._clock.now_s()
         left_s = self._look_at(tracked, hindrance_of(view, record), now_s)
         notice = self._setup.networks.notice(key)
-        report = present_report(tracked.plan, view, record, now_s, is_given_up=tracked.patience.is_over, notice=notice)
+        report = present_report(tracked.plan, view, record, now_s, is_given_up=tracked.deadline.is_over, notice=notice)
         await self._report(key, record, report, None)
         await self._starts.adopt(tracked.desired)
         if view.controller is not None and view.controller.is_deleted:  # by an administrator
@@ -219,8 +221,8 @@ class PodReconciler:
         return LOOK_AGAIN_S if left_s is None and any(pod.is_deleted for pod in view.pods) else left_s
 
     def _look_at(self, tracked: _Tracked, hindrance: Hindrance | None, now_s: float) -> float | None:
-        was_over, left_s = tracked.patience.is_over, tracked.patience.look(hindrance, now_s)
-        if hindrance is not None and tracked.patience.is_over and not was_over:
+        was_over, left_s = tracked.deadline.is_over, tracked.deadline.look(hindrance, now_s)
+        if hindrance is not None and tracked.deadline.is_over and not was_over:
             log.warning("%s is given up: %s", tracked.desired.key.text, hindrance.obstacle.value)
         return left_s
 

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.ceremony.joint.world import DealersTable, assert_convicted, assert_names, notice_in
-from veil.ceremony.joint.conduct import give_up
 from veil.ceremony.joint.failures import DealerLeft, DealersMissing
+from veil.ceremony.joint.lifecycle import give_up
 from veil.wire.codec import encode
 from veil.wire.peers.joint_ceremony import StepKind
 

@@ -21,9 +21,9 @@ from tests.unit.ceremony.joint.world import (
     notice_in,
 )
 from veil.ceremony.joint.attempt import CeremonyAttempt, SignedHeader
-from veil.ceremony.joint.conduct import give_up
 from veil.ceremony.joint.court import CeremonyCourt
 from veil.ceremony.joint.failures import CeremonyEnded, DealerCheated, DealersMissing
+from veil.ceremony.joint.lifecycle import give_up
 from veil.errors import DeadlineExceeded
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.nodes import KeyEpoch

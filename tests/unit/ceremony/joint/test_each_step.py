@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from tests.unit.ceremony.joint.toy import wrong_in
 from tests.unit.ceremony.joint.world import DealersTable, SeatedDealer, assert_convicted, assert_names, notice_in
-from veil.ceremony.joint.conduct import give_up
 from veil.ceremony.joint.failures import DealerLeft, DealersMissing
+from veil.ceremony.joint.lifecycle import give_up
 from veil.ceremony.joint.limits import HEADER_MAX_BYTES, NOTICE_MAX_BYTES
 from veil.ceremony.joint.steps import owed
 from veil.wire.codec import decode, encode, sha256

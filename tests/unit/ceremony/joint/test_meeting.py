@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from tests.unit.ceremony.joint.world import IDENTITIES, DealersTable, assert_forgotten, assert_names
 from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.joint.conduct import give_up
 from veil.ceremony.joint.failures import DealerLeft, DealersMissing, TermsDiffer
 from veil.ceremony.joint.files import forget_abandoned, unfinished_epoch
+from veil.ceremony.joint.lifecycle import give_up
 from veil.ceremony.joint.limits import GREETING_MAX_BYTES, RUNS_MAX
 from veil.ceremony.joint.ports import POST_NAME
 from veil.errors import ConfigInvalid, Conflict

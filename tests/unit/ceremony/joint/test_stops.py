@@ -7,9 +7,9 @@ import pytest
 from tests.unit.ceremony.joint.toy import wrong_in
 from tests.unit.ceremony.joint.world import CommandKilled, DealersTable, SeatedDealer, assert_names
 from veil.ceremony.joint.attempt import CeremonyAttempt
-from veil.ceremony.joint.conduct import give_up
 from veil.ceremony.joint.failures import DealerRefused, DealersMissing
 from veil.ceremony.joint.files import CeremonyFiles, forget_abandoned
+from veil.ceremony.joint.lifecycle import give_up
 from veil.ceremony.joint.steps import COIN
 from veil.ceremony.joint.transcript import DealerTranscript
 from veil.wire.nodes import KeyEpoch

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from tests.unit.ceremony.joint.toy import ToyMathematics
 from veil.ceremony.committee import Committee
 from veil.ceremony.joint.attempt import CeremonyAttempt
-from veil.ceremony.joint.conduct import DealerTask, conduct, own_files, prepare
 from veil.ceremony.joint.court import CeremonyCourt
 from veil.ceremony.joint.failures import DealerCheated
 from veil.ceremony.joint.files import CeremonyFiles
+from veil.ceremony.joint.lifecycle import DealerTask, own_files, prepare, run_attempt
 from veil.ceremony.joint.ports import DealerSite
 from veil.errors import LimitExceeded, MeshUnavailable, VeilError
 from veil.identity import Identity
@@ -126,7 +126,7 @@ class SeatedDealer:
         try:
             with own_files(self.site) as files:
                 await prepare(self.site, files, names)
-                return await conduct(self.site, files, task, SystemRandom(entropy.randbytes))
+                return await run_attempt(self.site, files, task, SystemRandom(entropy.randbytes))
         except (VeilError, CommandKilled) as error:
             return error
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.chain.endpoints.deadline import patience
+from veil.chain.endpoints.deadline import call_deadline
 from veil.chain.endpoints.endpoint import ANSWER_DEADLINE_S, reach
 from veil.errors import ChainUnavailable
 
@@ -32,7 +32,7 @@ async def refused() -> None:
 
 
 async def took_s(call_s: float, ask_short: Callable[[], Awaitable[None]]) -> float:
-    async with patience(SILENCE_S, BUSY_MAX_S, ask_short):
+    async with call_deadline(SILENCE_S, BUSY_MAX_S, ask_short):
         await asyncio.sleep(call_s)
     return now()
 

@@ -4,17 +4,17 @@ import pytest
 
 from tests.unit.node.backups.home import OLD, BackupHome
 from veil.errors import RestoreNeedsConfirmation
-from veil.node.backups.choice import FIRST_COPY_AFTER_S, ClaimCopies, copy_to_restore
+from veil.node.backups.choice import FIRST_COPY_AFTER_S, ClaimBackups, copy_to_restore
 from veil.wire.peers.backups import ListedCopy
 
 pytestmark = pytest.mark.looptime
 
 
-def known(sizes: tuple[int, ...], earlier: int, claim: str) -> ClaimCopies:
+def known(sizes: tuple[int, ...], earlier: int, claim: str) -> ClaimBackups:
     """The first ``earlier`` copies are of an earlier claim. A copy's ID repeats its number."""
     copies = [ListedCopy(id=f"{number}" * 8, at_s=number, size_bytes=size) for number, size in enumerate(sizes)]
     ids = [one.id for one in copies[:earlier]]
-    return ClaimCopies(name="files", copies=copies, earlier=ids, has_files=claim == "filled", is_waiting=claim == "waiting")
+    return ClaimBackups(name="files", copies=copies, earlier=ids, has_files=claim == "filled", is_waiting=claim == "waiting")
 
 
 @pytest.mark.parametrize(

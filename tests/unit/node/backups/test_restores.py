@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.node.backups.home import AT_NEW, AT_OLD, NEW, OLD, BackupHome, copied, naming
-from veil.cli.diagnosis.copy_notes import copy_notes
+from veil.cli.diagnosis.backup_notes import backup_notes
 from veil.errors import Conflict, InvalidInput, NotFound, Refused
 from veil.identity import peer_id_text
 from veil.manifest.claims import terminating
@@ -34,7 +34,7 @@ async def test_claims_leave_a_lost_node_together_also_if_the_home_node_restarts(
     home = await copied("files", "index")
     web = naming(home, "files", "index")
     home.dead.add(OLD)
-    notes = list(copy_notes(web, 0, [shown(one, home.store) for one in home.store.list(KIND)]))
+    notes = list(backup_notes(web, 0, [shown(one, home.store) for one in home.store.list(KIND)]))
     assert f"{home.status()['newestCopyTime']}. If its node is gone for good: veil restore pvc/files" in notes[0]
     await home.backups.restore("default", "files", "")
     await home.run(20)

@@ -27,7 +27,7 @@ from veil.node.instances.replicas import (
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
 from veil.placement.settings import LAN
 from veil.rollout.instance import STOPPED, new_instance
-from veil.rollout.lives import changed, ended
+from veil.rollout.pod_identity import changed, ended
 from veil.rollout.status import workload_status
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow

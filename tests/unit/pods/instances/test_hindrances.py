@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.pods.instances.seen import NOW_S, SILENT, controller, ended, failed_job, pod, running, view, waiting
 from veil.pods.instances import hindrances
-from veil.pods.instances.hindrances import Hindrance, Obstacle, PodPatience, hindrance_of
+from veil.pods.instances.hindrances import Hindrance, HindranceDeadline, Obstacle, hindrance_of
 from veil.pods.instances.records import PodRecord
 from veil.pods.instances.views import OVERDUE_S, InstanceView
 
@@ -63,10 +63,10 @@ def test_the_pause_of_a_job_between_its_tries_is_no_refusal(failed: int, record:
 
 
 def test_patience_counts_each_obstacle_anew_and_returns_only_when_none_is_left() -> None:
-    patience, no_pod, no_machine = PodPatience(), Hindrance(Obstacle.NO_POD, 20), Hindrance(Obstacle.NO_MACHINE, 20)
-    assert [patience.look(no_pod, 100), patience.look(no_pod, 115), patience.look(no_machine, 115)] == [20, 5, 20]
-    states = [patience.is_over]
+    deadline, no_pod, no_machine = HindranceDeadline(), Hindrance(Obstacle.NO_POD, 20), Hindrance(Obstacle.NO_MACHINE, 20)
+    assert [deadline.look(no_pod, 100), deadline.look(no_pod, 115), deadline.look(no_machine, 115)] == [20, 5, 20]
+    states = [deadline.is_over]
     for hindrance, now_s in ((no_machine, 135), (no_pod, 136), (None, 137), (no_pod, 138)):
-        patience.look(hindrance, now_s)
-        states.append(patience.is_over)
+        deadline.look(hindrance, now_s)
+        states.append(deadline.is_over)
     assert states == [False, True, True, False, False]

@@ -4,9 +4,9 @@
 the reasons; a test compares the table with them, so that no reason is left without words.
 """
 
+from veil.cli.diagnosis.explanations.backups import BACKUPS
 from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause, Explanation
 from veil.cli.diagnosis.explanations.clusters import CLUSTERS
-from veil.cli.diagnosis.explanations.copies import COPIES
 from veil.cli.diagnosis.explanations.datasets import DATASETS
 from veil.cli.diagnosis.explanations.gitops import SOURCES
 from veil.cli.diagnosis.explanations.instances import ENDING, HELD, RUNNING, WELL
@@ -35,7 +35,7 @@ _PHASES: dict[str, Explanation] = {
 
 EXPLANATIONS: dict[str, Explanation] = (
     {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
-    | {reason: Explanation(*words) for reason, words in (DATASETS | COPIES).items()}
+    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS).items()}
     | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
     | {reason: Explanation(Cause.RUNTIME, *words) for reason, words in CLUSTERS.items()}
     | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}

@@ -19,7 +19,7 @@ async def rest(own_s: float) -> None:
         own_s -= TICK_S
 
 
-class Patience:
+class Deadline:
     """Ends what is within by TimeoutError once it has waited for ``limit_s``, or since the last :meth:`renew`."""
 
     def __init__(self, limit_s: float) -> None:

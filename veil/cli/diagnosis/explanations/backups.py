@@ -4,7 +4,7 @@ from veil.cli.diagnosis.explanations.causes import Cause
 
 _NOW = "`veil backup now pvc/NAME` makes a copy at once, or says why it cannot."
 
-COPIES: dict[str, tuple[Cause, str, str]] = {
+BACKUPS: dict[str, tuple[Cause, str, str]] = {
     "CopiesMade": (Cause.WELL, "The last copy succeeded, and the next is not overdue.", "Nothing."),
     "NoCopyYet": (Cause.IN_PROGRESS, "No copy is recorded: the rule is new, or the claim has no node yet.", f"Wait. {_NOW}"),
     "RuleInvalid": (Cause.REPOSITORY, "An annotation that asks for copies is wrong. The message names it.", "Correct it."),

@@ -87,7 +87,7 @@ async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) ->
         )
 
 
-async def conduct(site: DealerSite, files: CeremonyFiles, task: DealerTask, random: Random) -> KeyEpoch:
+async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, random: Random) -> KeyEpoch:
     """Returns the epoch, which is then in ``task.out``. Raises the errors of :mod:`veil.ceremony.joint.failures`."""
     check_out(files, task.out)
     if files.seeds() is None:

@@ -35,7 +35,7 @@ _FIGURE = re.compile(r"[0-9]{1,18}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StoredCopy:
+class StoredBackup:
     """A copy that was whole and checked. ``id`` is restic's, and ``time_s`` is when the copy began."""
 
     id: str
@@ -46,11 +46,11 @@ class StoredCopy:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MadeCopy:
+class MadeBackup:
     """A new copy, and all that there are now, the oldest first. ``warning`` says why older ones could not be removed."""
 
-    copy: StoredCopy
-    kept: tuple[StoredCopy, ...]
+    copy: StoredBackup
+    kept: tuple[StoredBackup, ...]
     added_bytes: int
     warning: str = ""
     obstacle: str = ""
@@ -58,10 +58,10 @@ class MadeCopy:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class RestoredCopy:
+class RestoredBackup:
     """What a restore put in place. ``missing`` says what it left out, for people: devices, or attributes that need rights."""
 
-    copy: StoredCopy
+    copy: StoredBackup
     files: int
     size_bytes: int
     missing: tuple[str, ...] = ()
@@ -78,7 +78,7 @@ def proven_tags(series: str, size_bytes: int, files: int) -> str:
     return f"{PROVEN},series={series},bytes={size_bytes},files={files}"
 
 
-def read_snapshots(printed: bytes) -> tuple[tuple[StoredCopy, ...], tuple[str, ...]]:
+def read_snapshots(printed: bytes) -> tuple[tuple[StoredBackup, ...], tuple[str, ...]]:
     """Returns the copies, the oldest first, and the ids of unproven snapshots, from ``restic snapshots --json``."""
     try:
         snapshots = msgspec.json.decode(printed, type=list[_Snapshot] | None) or []
@@ -89,17 +89,17 @@ def read_snapshots(printed: bytes) -> tuple[tuple[StoredCopy, ...], tuple[str, .
     return tuple(copies), tuple(one.id for one in valid if one.tags == [UNPROVEN])
 
 
-def _copy(snapshot: _Snapshot) -> StoredCopy:
+def _copy(snapshot: _Snapshot) -> StoredBackup:
     said = dict(tag.partition("=")[::2] for tag in snapshot.tags or ())
     size_bytes, files = (int(said[name]) if _FIGURE.fullmatch(said.get(name, "")) else 0 for name in ("bytes", "files"))
     series = said.get("series", "")
     time_s = snapshot.time.astimezone(UTC).timestamp()
-    return StoredCopy(
+    return StoredBackup(
         id=snapshot.id, time_s=time_s, size_bytes=size_bytes, files=files, series=series if SERIES.fullmatch(series) else ""
     )
 
 
-def chosen(copies: Sequence[StoredCopy], *, at_s: float | None = None, copy_id: str = "") -> StoredCopy:
+def chosen(copies: Sequence[StoredBackup], *, at_s: float | None = None, copy_id: str = "") -> StoredBackup:
     """Returns the newest copy whose id begins with ``copy_id``, and that began in the second ``at_s`` or before it."""
     fitting = [one for one in copies if one.id.startswith(copy_id) and (at_s is None or int(one.time_s) <= at_s)]
     if fitting:
@@ -135,10 +135,10 @@ def before_losses(copies: Sequence[C]) -> list[C]:
     return found
 
 
-def kept(copies: Sequence[StoredCopy], new: StoredCopy, keep: int) -> tuple[StoredCopy, ...]:
+def kept(copies: Sequence[StoredBackup], new: StoredBackup, keep: int) -> tuple[StoredBackup, ...]:
     """Returns the copies that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
     others = [one for one in reversed(copies) if one != new]
-    last_of: dict[str, StoredCopy] = {}
+    last_of: dict[str, StoredBackup] = {}
     for one in others:
         if one.series != new.series:
             last_of.setdefault(one.series, one)

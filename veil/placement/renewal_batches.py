@@ -1,7 +1,7 @@
 """Batches a node's lease renewals into one message for each receiver: a message costs far more than a renewal in it.
 
-Letters and their answers have a few sizes, so that an observer cannot count what a node runs. Nodes of earlier
-versions take letters without padding, or renewals one by one. A node that does not answer one form is sent the next for a while.
+Batches and their answers have a few sizes, so that an observer cannot count what a node runs. Nodes of earlier
+versions take batches without padding, or renewals one by one. A node that does not answer one form is sent the next for a while.
 """
 
 import logging
@@ -23,21 +23,21 @@ from veil.wire.signed import Signed
 log = logging.getLogger(__name__)
 
 PADDED = "renewals/2"
-LETTER = "renewals/1"
-"""The protocol of letters without padding, which nodes of earlier versions accept."""
+UNPADDED = "renewals/1"
+"""The protocol of batches without padding, which nodes of earlier versions accept."""
 
 ONE_BY_ONE_S = 60.0
-"""How long a node that did not accept a letter is sent no other of that form."""
+"""How long a node that did not accept a batch is sent no other of that form."""
 
 KNOWN_S = 10.0
-"""How long a node that answered a letter is known to accept that form. A failure within it is a lost letter, as on a busy
+"""How long a node that answered a batch is known to accept that form. A failure within it is a lost batch, as on a busy
 machine, where a message for each renewal would make things worse."""
 
 PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
 """A replica that starts changes its status several times while they gather, and only the last one is sent."""
 
 
-class Letters:
+class RenewalBatches:
     """Sends and answers the renewals of the node ``own``, which answers itself without the mesh.
 
     ``one_by_one`` sends a single renewal, ``answered`` takes a reply, ``spawn`` runs what takes time, ``receive`` is asked for
@@ -81,12 +81,12 @@ class Letters:
             self._hear(peer, asked, replies)
             return
         now_s = self._clock.monotonic_s()
-        letter = encode(Renewals(renewals=tuple(one.message for one in asked)))
-        for form in (PADDED, LETTER):
+        batch = encode(Renewals(renewals=tuple(one.message for one in asked)))
+        for form in (PADDED, UNPADDED):
             if now_s - self._refused_s.get((peer, form), float("-inf")) < ONE_BY_ONE_S:
                 continue
             try:
-                self._hear(peer, asked, await self._ask(peer, form, letter))
+                self._hear(peer, asked, await self._ask(peer, form, batch))
             except MeshUnavailable:
                 if now_s - self._answered_s.get((peer, form), float("-inf")) < KNOWN_S:
                     return
@@ -100,8 +100,8 @@ class Letters:
         for one in asked:
             self._spawn(self._one_by_one(one))
 
-    async def _ask(self, peer: PeerId, form: str, letter: bytes) -> Sequence[RenewReply]:
-        sent = pad_to_class(letter) if form == PADDED else letter
+    async def _ask(self, peer: PeerId, form: str, batch: bytes) -> Sequence[RenewReply]:
+        sent = pad_to_class(batch) if form == PADDED else batch
         answer = await self._mesh.request(peer, form, sent, deadline_s=ANSWER_MAX_S)
         return decode(unpad(answer) if form == PADDED else answer, RenewReplies).replies
 
@@ -113,7 +113,7 @@ class Letters:
         return pad_to_class(await self.serve(peer, unpad(payload)))
 
     async def serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Answers a letter without padding."""
+        """Answers a batch without padding."""
         replies, effects = self._receive(peer, decode(payload, Renewals).renewals)
         self._perform(effects)
         return encode(RenewReplies(replies=tuple(replies)))

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from veil.backups.copies import UNPROVEN, MadeCopy, kept, proven_tags
 from veil.backups.entries import is_gone, named
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.folders import folder_watch
 from veil.backups.invocation import DATA
 from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
+from veil.backups.snapshots import UNPROVEN, MadeBackup, kept, proven_tags
 
 _EXIT_UNREAD = 3
 """restic made a snapshot, and could not read some files."""
@@ -34,7 +34,7 @@ class _Message(msgspec.Struct):
 
 async def make_copy(
     session: ResticSession, directory: Path, *, keep: int, series: str, progress: Callable[[int, int], None]
-) -> MadeCopy:
+) -> MadeBackup:
     """See :meth:`veil.backups.engine.BackupEngine.copy`."""
     if (found := await session.snapshots()) is None:
         await session.run("init")
@@ -60,7 +60,7 @@ async def make_copy(
             await _succeed(session, "forget", "--prune", "--", *surplus)
         except BackupFailed as failure:
             warning = f"older copies may still take room: {failure.message}"
-    return MadeCopy(copy=new[-1], kept=staying, added_bytes=summary.data_added, warning=warning)
+    return MadeBackup(copy=new[-1], kept=staying, added_bytes=summary.data_added, warning=warning)
 
 
 async def _snapshot(session: ResticSession, directory: Path, progress: Callable[[int, int], None]) -> _Message:

@@ -81,7 +81,7 @@ class Market:
     block_gas: int
 
 
-class Departures:
+class TransactionBatches:
     """Signs and hands over one account's transactions. Raises what :func:`veil.chain.endpoints.endpoint.reach` raises."""
 
     def __init__(self, endpoints: Endpoints, signer: Signer, clock: Clock, fee_max_wei: int | None) -> None:
@@ -94,13 +94,13 @@ class Departures:
         self._floor_until_s = 0.0
         self._used: dict[int, float] = {}
         """Holds the nonces that are used, whatever an endpoint says, and until when that is believed."""
-        self._batcher = Batcher(self._depart, most=TOGETHER_MAX, name="send transactions")
+        self._batcher = Batcher(self._send_batch, most=TOGETHER_MAX, name="send transactions")
 
     async def close(self) -> None:
         """Stops sending."""
         await self._batcher.close()
 
-    async def leave(self, request: TransactionRequest) -> Flight:
+    async def send(self, request: TransactionRequest) -> Flight:
         """Signs a transaction and hands it over, or perhaps does: the endpoint may have left before it answered.
 
         Raises OneAtATime, too.
@@ -136,7 +136,7 @@ class Departures:
         """Notes that the nonce's transaction is mined: now the chain says that it is used, and after a reorg that it is not."""
         self._used.pop(nonce, None)
 
-    async def _depart(self, requests: Sequence[TransactionRequest]) -> list[Flight | Exception]:
+    async def _send_batch(self, requests: Sequence[TransactionRequest]) -> list[Flight | Exception]:
         limits, market = await self._prepare(requests)
         free = self._free(market.nonce, len(requests))
         found: dict[int, Flight | Exception] = {}

@@ -6,7 +6,7 @@ from veil.manifest.claims import claims_of
 from veil.types import Obj
 
 
-def copy_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
+def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
     """Yields a line for each claim of the replica. ``claims`` are those of its namespace."""
     for claim in [one for one in claims if one["metadata"]["name"] in claims_of(workload, replica)]:
         name, where = claim["metadata"]["name"], claim["metadata"]["namespace"]

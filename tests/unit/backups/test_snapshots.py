@@ -5,20 +5,20 @@ from dataclasses import replace
 
 import pytest
 
-from veil.backups.copies import UNPROVEN, StoredCopy, chosen, kept, proven_tags, read_snapshots
 from veil.backups.failures import BackupFailed
+from veil.backups.snapshots import UNPROVEN, StoredBackup, chosen, kept, proven_tags, read_snapshots
 
 pytestmark = pytest.mark.unit
 
 
-def copies(series: str) -> list[StoredCopy]:
-    return [StoredCopy(id=f"{number:x}" * 64, time_s=number * 10 + 0.5, series=one) for number, one in enumerate(series)]
+def copies(series: str) -> list[StoredBackup]:
+    return [StoredBackup(id=f"{number:x}" * 64, time_s=number * 10 + 0.5, series=one) for number, one in enumerate(series)]
 
 
 def test_only_a_proven_snapshot_is_a_copy_and_the_owners_own_are_left_alone() -> None:
     tags = {"a" * 64: proven_tags("uid", 5, 2).split(","), "b" * 64: [UNPROVEN], "c" * 64: None, "--all": [UNPROVEN]}
     printed = json.dumps([{"id": id_, "time": "1970-01-01T01:00:07.000000000+01:00", "tags": said} for id_, said in tags.items()])
-    expected = StoredCopy(id="a" * 64, time_s=7, size_bytes=5, files=2, series="uid")
+    expected = StoredBackup(id="a" * 64, time_s=7, size_bytes=5, files=2, series="uid")
     assert read_snapshots(printed.encode()) == ((expected,), ("b" * 64,))
     with pytest.raises(BackupFailed):
         read_snapshots(b"")
@@ -56,7 +56,7 @@ def test_what_stays(series: str, new: int, keep: int, staying: list[int]) -> Non
 )
 def test_the_last_copy_before_a_claim_was_emptied_stays(series: str, sizes: tuple[int, ...], staying: list[int]) -> None:
     all_ = [replace(one, size_bytes=size) for one, size in zip(copies(series), sizes, strict=True)]
-    left: tuple[StoredCopy, ...] = ()
+    left: tuple[StoredBackup, ...] = ()
     for new in all_:
         left = kept([*left, new], new, 2)
     assert left == tuple(all_[number] for number in staying)

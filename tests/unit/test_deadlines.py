@@ -1,10 +1,10 @@
-"""Patience in virtual time: a second counts once this process has come round in it."""
+"""Deadline in virtual time: a second counts once this process has come round in it."""
 
 import asyncio
 
 import pytest
 
-from veil.patience import Patience
+from veil.deadlines import Deadline
 
 pytestmark = pytest.mark.looptime
 
@@ -15,17 +15,17 @@ def now() -> float:
 
 async def test_it_ends_when_nothing_moves() -> None:
     with pytest.raises(TimeoutError):
-        async with Patience(10):
+        async with Deadline(10):
             await asyncio.sleep(60)
     assert now() == pytest.approx(10)
 
 
 async def test_what_moves_gives_all_of_it_anew() -> None:
     async def wait() -> None:
-        async with Patience(10) as patience:
+        async with Deadline(10) as deadline:
             for _ in range(5):
                 await asyncio.sleep(8)
-                patience.renew()
+                deadline.renew()
             await asyncio.sleep(60)
 
     with pytest.raises(TimeoutError):
@@ -34,7 +34,7 @@ async def test_what_moves_gives_all_of_it_anew() -> None:
 
 
 async def test_what_ends_in_time_is_left_alone() -> None:
-    async with Patience(10):
+    async with Deadline(10):
         await asyncio.sleep(9)
     await asyncio.sleep(60)
 
@@ -45,9 +45,9 @@ async def test_while_this_process_stands_still_no_time_runs(monkeypatch: pytest.
     call_later = loop.call_later
     monkeypatch.setattr(loop, "call_later", lambda delay_s, *rest, **more: call_later(max(delay_s, 5), *rest, **more))
     answer = asyncio.create_task(asyncio.sleep(40))
-    async with Patience(10):
+    async with Deadline(10):
         await answer
     with pytest.raises(TimeoutError):
-        async with Patience(10):
+        async with Deadline(10):
             await asyncio.Event().wait()
     assert now() == pytest.approx(90)

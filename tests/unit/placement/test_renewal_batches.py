@@ -7,7 +7,7 @@ import pytest
 from tests.unit.placement.simulator.cluster import Cluster
 from veil.errors import MeshUnavailable
 from veil.placement.effects import RENEW
-from veil.placement.letters import LETTER, ONE_BY_ONE_S, PADDED
+from veil.placement.renewal_batches import ONE_BY_ONE_S, PADDED, UNPADDED
 
 pytestmark = pytest.mark.looptime
 REST_S = 10
@@ -15,7 +15,7 @@ REST_S = 10
 
 async def count(cluster, during_s=REST_S):
     """Messages by protocol that others got in that time."""
-    found = {PADDED: 0, LETTER: 0, RENEW: 0}
+    found = {PADDED: 0, UNPADDED: 0, RENEW: 0}
     handlers = []
     for member in cluster.members:
         for protocol in found:
@@ -45,11 +45,11 @@ async def test_many_renewals_are_one_message(tmp_path):
         holders = sum(bool(member.held()) for member in cluster.members)
         found = await count(cluster)
         renew_s, others = cluster.settings.renew_s, len(cluster.members) - 1
-        assert found[RENEW] == found[LETTER] == 0
+        assert found[RENEW] == found[UNPADDED] == 0
         assert found[PADDED] <= holders * others * (REST_S / renew_s + 1)
 
 
-async def test_the_size_of_a_letter_does_not_count_replicas(tmp_path):
+async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path):
     sizes = []
     async with Cluster(tmp_path) as cluster:
         await cluster.all_bound(await cluster.apply("one", 1))
@@ -69,13 +69,13 @@ async def test_the_size_of_a_letter_does_not_count_replicas(tmp_path):
     assert set(sizes) == with_one == {(4096, 4096)}
 
 
-async def test_a_node_of_the_version_before_is_sent_letters_as_it_takes_them(tmp_path):
+async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp_path):
     async with Cluster(tmp_path) as cluster:
         for member in cluster.members:
             member.mesh._handlers.pop(PADDED)
         await at_rest(cluster)
         found = await count(cluster)
-        assert found[LETTER] > 0
+        assert found[UNPADDED] > 0
         assert found[RENEW] == 0
 
 
@@ -83,14 +83,14 @@ async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
     async with Cluster(tmp_path) as cluster:
         for member in cluster.members:
             member.mesh._handlers.pop(PADDED)
-            member.mesh._handlers.pop(LETTER)
+            member.mesh._handlers.pop(UNPADDED)
         await at_rest(cluster)
         found = await count(cluster, ONE_BY_ONE_S / 2)
         assert found[RENEW] >= 8 * 2 * (ONE_BY_ONE_S / 2 / cluster.settings.renew_s - 2)
         assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))
 
 
-async def test_a_letter_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
+async def test_a_batch_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
     async with Cluster(tmp_path) as cluster:
         await at_rest(cluster)
         failed = []
@@ -105,4 +105,4 @@ async def test_a_letter_that_fails_once_does_not_change_the_form(tmp_path, monke
             await asyncio.sleep(2 * cluster.settings.renew_s)
         found = await count(cluster)
         assert PADDED in failed
-        assert found[LETTER] == found[RENEW] == 0 < found[PADDED]
+        assert found[UNPADDED] == found[RENEW] == 0 < found[PADDED]
