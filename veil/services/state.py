@@ -4,7 +4,9 @@ from pathlib import Path
 
 import msgspec
 
+from veil.durable import replacing
 from veil.services.routes import GatewayState
+from veil.types import NamespaceId
 from veil.wire.network_policies import Protocol
 
 STATE = "services.json"
@@ -112,7 +114,7 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     """A namespace that has Instances here."""
 
     name: str
-    id: bytes
+    id: NamespaceId
     """The namespace's id has 16 bytes, as in the registry."""
     homes: tuple[bytes, ...] = ()
     ticket: bytes = b""
@@ -211,10 +213,8 @@ class StateFile:
 
     def write(self, state: CarrierState) -> None:
         """Replaces the file, which only its owner may read. Raises OSError."""
-        new = self._path.with_name(f".{self._path.name}.new")
-        new.touch(mode=0o600)
-        new.write_bytes(msgspec.json.encode(state))
-        new.replace(self._path)
+        with replacing(self._path) as file:
+            file.write(msgspec.json.encode(state))
 
     def read(self) -> CarrierState:
         """Returns the newest state; that costs next to nothing while it is the same file. Raises OSError where there is none."""

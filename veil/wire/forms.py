@@ -17,19 +17,22 @@ from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, en
 from veil.wire.released.envelope import STEERING_LABELS, EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
 
-EXTENSIBLE_SINCE = (0, 4, 0)
-"""The first version that reads the extensible forms of envelopes, resources, node infos and the policy."""
-
 FIGURES_MAX_BYTES = 420
 """What one container's figures take at most: four reserved ones, and eight quantities of 32 characters with their names."""
 
 _SPARE_BYTES = 320
 """Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
 
-_SINCE = ".".join(map(str, EXTENSIBLE_SINCE))
 
-RAISE_LEAST_VERSION = f"ask an administrator to run `veil policy set --least-version {_SINCE}` once all nodes are updated"
-"""The next step for a user whose cluster still writes the released forms."""
+def least_version_hint() -> str:
+    """Returns the next step for a user whose cluster still writes the released forms."""
+    return f"ask an administrator to run `veil policy set --least-version {_since()}` once all nodes are updated"
+
+
+def _since() -> str:
+    from veil.wire import compatibility  # `veil apply` loads it only for a refusal
+
+    return compatibility.EXTENSIBLE_FORMS.version
 
 
 class WrittenEnvelope(NamedTuple):
@@ -134,6 +137,6 @@ def for_older_nodes() -> Iterator[None]:
         yield
     except LimitExceeded as error:
         raise LimitExceeded(
-            f"{error.message} while the cluster allows nodes before {_SINCE}",
-            hint=f"ask for less (fewer or shorter labels, for example), or {RAISE_LEAST_VERSION}",
+            f"{error.message} while the cluster allows nodes before {_since()}",
+            hint=f"ask for less (fewer or shorter labels, for example), or {least_version_hint()}",
         ) from error

@@ -19,9 +19,10 @@ from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, PeerId
+from veil.types import Clock, Obj, PeerId, namespace_of
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id, object_id
 from veil.wire.peers.autoscalers import (
     AUTOSCALER_STATUS_MAX_BYTES,
     AUTOSCALERS_MAX,
@@ -29,7 +30,7 @@ from veil.wire.peers.autoscalers import (
     AutoscalersQuestion,
     AutoscalerStatus,
 )
-from veil.wire.presence import knows_autoscalers
+from veil.wire.presence import knows
 
 log = logging.getLogger(__name__)
 
@@ -57,13 +58,13 @@ class AutoscalerStatuses:
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
-        return self._acting_home.acts(namespace, knows_autoscalers)
+        return self._acting_home.acts(namespace, compatibility.AUTOSCALERS)
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
-        return self._access.homes(object_id(namespace, "")[:16])
+        return self._access.homes(namespace_id(namespace))
 
     def _acting(self, namespace: str) -> PeerId | None:
-        return self._acting_home.of(object_id(namespace, "")[:16], knows_autoscalers)
+        return self._acting_home.of(namespace_id(namespace), compatibility.AUTOSCALERS)
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""
@@ -88,7 +89,11 @@ class AutoscalerStatuses:
     def _to_ask(self, namespace: str) -> list[PeerId]:
         """Returns the node that acts. That node asks the others, one of which may have acted while it was away."""
         acting = self._acting(namespace)
-        able = {one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE and knows_autoscalers(one.metadata)}
+        able = {
+            one.peer
+            for one in self._mesh.members()
+            if one.state is PeerState.ALIVE and knows(compatibility.AUTOSCALERS, one.metadata)
+        }
         others = [peer for peer in self._homes(namespace) if peer in able and peer != self._mesh.peer_id]
         return [peer for peer in others if acting in (peer, self._mesh.peer_id)]
 
@@ -96,7 +101,7 @@ class AutoscalerStatuses:
         """Shows what ``peer`` reports, unless this node knows of a later change. Without an answer all stays."""
         from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema, which most nodes never need
 
-        question = encode(AutoscalersQuestion(namespace=object_id(namespace, "")[:16]))
+        question = encode(AutoscalersQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, AUTOSCALERS, question, deadline_s=ASK_DEADLINE_S), AutoscalersAnswer)
             told = {one.object_id: msgspec.json.decode(one.status, type=Obj) for one in answer.autoscalers}
@@ -121,6 +126,9 @@ class AutoscalerStatuses:
         found = []
         for one in self._store.list(KIND):
             of = object_id(one["metadata"]["namespace"], one["metadata"]["name"])
-            if of[:16] == wanted and len(status := msgspec.json.encode(one.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES:
+            if (
+                namespace_of(of) == wanted
+                and len(status := msgspec.json.encode(one.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES
+            ):
                 found.append(AutoscalerStatus(object_id=of, status=status))
         return encode(AutoscalersAnswer(autoscalers=tuple(found[:AUTOSCALERS_MAX])))
