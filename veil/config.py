@@ -39,6 +39,10 @@ _OF_TESTS = ("VEIL_TEST_", "VEIL_SIM_")
 _OF_SERVICES = re.compile(r"_SERVICE_(HOST|PORT)(_|=)|_PORT_\d+_(TCP|UDP|SCTP)(_|=)|_PORT=\w+://")
 """What Kubernetes and Docker put into every container beside a service that is called veil-something."""
 
+RESERVE_MAX_PERCENT = 50
+RESERVE_PROPOSED_PERCENT = 10
+"""A secret reserve of twice this size costs twice as much, and hides less than one bit more."""
+
 
 def _setting(variable: str, doc: str, parse: Callable[[str], Any] = str, default: Any = MISSING) -> Any:
     metadata = {"variable": variable, "doc": doc, "parse": parse}
@@ -460,6 +464,13 @@ class NodeSettings:
         value.count,
         0,
     )
+    secret_reserve_percent: int = _setting(
+        "VEIL_SECRET_RESERVE_PERCENT",
+        f"the node hides a secret part of its size from other organisations, drawn once up to this percentage "
+        f"(at most {RESERVE_MAX_PERCENT}); 0 draws none. See docs/how-to/keep-a-secret-reserve.md",
+        value.at_most(RESERVE_MAX_PERCENT),
+        0,
+    )
     evaluator_threads: int = _setting(
         "VEIL_EVALUATOR_THREADS",
         "threads of the evaluator; 0 for one per core (use fewer with several nodes on one machine)",
@@ -626,6 +637,8 @@ def load_settings(directory: Path, environment: Mapping[str, str] | None = None)
             wrong.append(f"{place}{variable}: {values[variable]!r} {error}")
         if variable in env_file.LIMITS and parsed[group].get(item.name) == ():
             wrong.append(f"{place}{variable}: {values[variable]!r} names nothing, and so sets no limit: fill it in, or remove it")
+    if parsed[""].get("secret_reserve_percent") and parsed[""].get("runtime") == "kubernetes":
+        wrong.append("VEIL_SECRET_RESERVE_PERCENT: a Kubernetes member's placeholders would reveal a reserve: remove the setting")
     if wrong:
         raise ConfigInvalid("\n".join(wrong), hint=f"set them in the environment or in {directory / ENV_FILE}")
     if "docker_socket" in parsed[""] and "runtime" not in parsed[""] and _may_choose_docker(directory):

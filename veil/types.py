@@ -9,7 +9,7 @@ import os
 import re
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any, NamedTuple, NewType, Protocol
 
 PeerId = NewType("PeerId", bytes)
@@ -99,6 +99,12 @@ class Figures:
     memory_bytes: int
     disk_bytes: int
     gpu_count: int
+
+    def without(self, other: "Figures | None") -> "Figures":
+        """Returns what is left of each resource beside ``other``, at least 0; the same figures for None."""
+        if other is None:
+            return self
+        return Figures(**{one.name: max(0, getattr(self, one.name) - getattr(other, one.name)) for one in fields(self)})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -122,3 +122,12 @@ def test_a_limit_of_the_mesh_has_a_default_within_bounds_and_takes_nothing_outsi
 def test_a_limit_of_the_mesh_can_be_written(tmp_path: Path) -> None:
     write_settings(tmp_path, NEEDED | {"VEIL_MESH_STREAMS": "64"})
     assert load_settings(tmp_path, {}).mesh.streams == 64
+
+
+def test_a_secret_reserve_is_bounded_and_for_machines_only(tmp_path: Path) -> None:
+    setting = "VEIL_SECRET_RESERVE_PERCENT"
+    assert load_settings(tmp_path, NEEDED | {setting: "50"}).secret_reserve_percent == 50
+    assert load_settings(tmp_path, NEEDED | {setting: "0", "VEIL_RUNTIME": "kubernetes"}).secret_reserve_percent == 0
+    for wrong in ({setting: "51"}, {setting: "-1"}, {setting: "0.1"}, {setting: "10", "VEIL_RUNTIME": "kubernetes"}):
+        with pytest.raises(ConfigInvalid, match=setting):
+            load_settings(tmp_path, NEEDED | wrong)

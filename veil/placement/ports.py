@@ -241,8 +241,8 @@ class CapacityPort(Protocol):
 
     def total(self) -> Figures: ...
 
-    def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float) -> bool:
-        """Takes ``figures`` for ``key`` if they are free (what ``key`` has already counts as free); False when they are not."""
+    def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
+        """Takes ``figures`` for ``key`` if they are free beside ``withheld``, or returns False. What ``key`` has is free."""
         ...
 
     def confirm(self, key: ReplicaKey) -> None:

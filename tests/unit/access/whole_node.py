@@ -250,7 +250,7 @@ class _Sessions:
 
 
 @asynccontextmanager
-async def whole_node(directory: Path) -> AsyncIterator[Whole]:
+async def whole_node(directory: Path, *, secret_reserve_percent: int = 0) -> AsyncIterator[Whole]:
     """It answers, and does nothing by itself."""
     identity = Identity.generate()
     identity.save(directory / "peer.key")
@@ -261,7 +261,7 @@ async def whole_node(directory: Path) -> AsyncIterator[Whole]:
     settings = NodeSettings(
         directory=directory, name="here", rpc_urls=("http://chain.invalid",), contract=NOBODY, runtime="process"
     )
-    base = make_foundation(settings)
+    base = make_foundation(dataclasses.replace(settings, secret_reserve_percent=secret_reserve_percent))
     base.chain.cluster = world.chain.cluster
     base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
     here = Binding(

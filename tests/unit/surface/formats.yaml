@@ -31,6 +31,8 @@ files:
   - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
+  # JSON with the tag secret-reserve/1: the amounts that the node withholds
+  - { name: reserve.json, since: "0.8.0" }
   # Ed25519: 64 hexadecimal digits
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal

@@ -62,8 +62,8 @@ class PromisedCapacity(ABC):
     def free(self) -> Figures:
         """Returns what one more Instance may have; nothing while closed."""
 
-    def reserve(self, key: Hashable, figures: Figures, ttl_s: float) -> bool:
-        """Promise ``figures`` to ``key`` for ``ttl_s``. False when they are not free, or while closed or full.
+    def reserve(self, key: Hashable, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
+        """Promise ``figures`` to ``key`` for ``ttl_s``. False if they are not free beside ``withheld``, or while closed or full.
 
         Repeating it for a key replaces its promise; a confirmed one stays confirmed.
         """
@@ -72,7 +72,7 @@ class PromisedCapacity(ABC):
         self._expire()
         self._expired.pop(key, None)
         before = self._promises.pop(key, None)
-        free = self.free()
+        free = self.free().without(withheld)
         if self.full or any(getattr(figures, field.name) > getattr(free, field.name) for field in fields(Figures)):
             if before is not None:
                 self._promises[key] = before

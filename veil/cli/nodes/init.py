@@ -80,6 +80,20 @@ def init(
         "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
     ]
     click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
+    _propose_reserve(directory)
+
+
+def _propose_reserve(directory: Path) -> None:
+    """Proposes it now, because a tenant can see a reserve that begins after the node's first start."""
+    from veil.config import ENV_FILE, RESERVE_PROPOSED_PERCENT, env_lines
+
+    given = env_lines(directory / ENV_FILE).values | os.environ
+    if given.get("VEIL_RUNTIME") != "kubernetes" and not given.get("VEIL_SECRET_RESERVE_PERCENT"):
+        click.echo(
+            f"optional, best before the first start: VEIL_SECRET_RESERVE_PERCENT={RESERVE_PROPOSED_PERCENT} hides the node's "
+            "exact free room from tenants, for about 4 % less work (docs/how-to/keep-a-secret-reserve.md)",
+            err=True,
+        )
 
 
 def _about_strangers(directory: Path) -> list[str]:

@@ -4,6 +4,7 @@ from dataclasses import dataclass, replace
 
 from eth_utils.address import to_checksum_address
 
+from veil.agent.machine.secret_reserve import load_reserve
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
 from veil.node.parts.circles import Circles
@@ -79,6 +80,7 @@ def _placement(
     base: Foundation, state: ClusterState, keys: KeyEpochs, hosting: Hosting, transcripts: Transcripts, signed: SignedImages
 ) -> PlacementService:
     settings = base.settings
+    reserve = load_reserve(settings.directory, base.identity.seed, settings.secret_reserve_percent, hosting.capacity.total)
     return PlacementService(
         node=Participant(
             identity=base.identity,
@@ -98,6 +100,7 @@ def _placement(
                 gives=hosting.gives,
                 refuses=hosting.refuses,
                 overhead_bytes=base.classes.overhead_bytes,
+                withheld=lambda workload: reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None,
             ),
         ),
         storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),

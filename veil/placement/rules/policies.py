@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from veil.types import ObjectId
+from veil.types import Figures, ObjectId
 from veil.wire.needs import MachineNeeds
 from veil.wire.objects import Envelope
 from veil.wire.site_rules import SiteRefusal
@@ -79,6 +79,8 @@ class Traits:
     """Returns the rule of this node that refuses a workload's datasets or images. It is asked before anything about room."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0
     """What each container of a workload with that node selector takes of memory here, beside what it asks for."""
+    withheld: Callable[[ObjectId], Figures | None] = lambda workload: None
+    """Returns the secret reserve, unless the workload may use it. Every answer about room leaves it out."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

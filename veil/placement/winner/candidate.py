@@ -194,12 +194,13 @@ class Candidate:
         """Returns how much this node is to get one of the round's replicas, by the workload's policy."""
         if self._capacity.full or not any(self._may_have_data_of(found, replica) for replica in opened.replicas):
             return NEVER
-        if self._recent.refuses(opened, self._capacity.free()) or self._rules.has_refused(coordinator, opened, found):
+        free = self.vacancies.offered_to(found.object_id)
+        if self._recent.refuses(opened, free) or self._rules.has_refused(coordinator, opened, found):
             return NEVER
         share = self._share(found, opened)
         if share.is_exceeded:
             return NEVER
-        left_over = parts.encryptor.left_over(self._capacity.free(), self._capacity.total())
+        left_over = parts.encryptor.left_over(free, self._capacity.total())
         standing = replace(self._standing(found, left_over), had_turn=share.is_ahead or self._recent.had_turn(opened))
         return score(found.envelope, self.local.traits, standing)
 
@@ -444,7 +445,8 @@ class Candidate:
                 break
             taken.append(replica)
             salts.append(leaf.salt)
-        self._recent.answered(offered.open, took=bool(taken), refused_with=self._capacity.free() if unable else None)
+        refused_with = self.vacancies.offered_to(offered.found.object_id) if unable else None
+        self._recent.answered(offered.open, took=bool(taken), refused_with=refused_with)
         if not taken:
             return self._declined(offered, reason)
         if is_group(offered.found.envelope):
@@ -464,7 +466,8 @@ class Candidate:
         if has_place:
             self._capacity.restore(key, figures, self.local.settings.reserve_s)
             return True
-        reserve = partial(self._capacity.reserve, key, figures, self.local.settings.reserve_s)
+        withheld = self.local.traits.withheld(key.object_id)
+        reserve = partial(self._capacity.reserve, key, figures, self.local.settings.reserve_s, withheld)
         return reserve() or (self.vacancies.give_up(key.object_id) and reserve())
 
     def _share_max(self, opened: Open) -> int:

@@ -125,10 +125,14 @@ class Vacancies:
 
     # how it ends
 
+    def offered_to(self, workload: bytes) -> Figures:
+        """Returns what is free, as far as the workload may know."""
+        return self._capacity.free().without(self.local.traits.withheld(ObjectId(workload)))
+
     def free_for(self, heir: bytes) -> Figures:
         """Returns the room that a round may give a workload: what is free, and what is kept for it."""
         kept = [one.figures for one in self._vacant.values() if one.heir == heir and not self._capacity.closed]
-        parts = [self._capacity.free(), *kept]
+        parts = [self.offered_to(heir), *kept]
         return Figures(**{one.name: sum(getattr(part, one.name) for part in parts) for one in fields(Figures)})
 
     def give_up(self, heir: bytes) -> bool:

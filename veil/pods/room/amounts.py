@@ -40,7 +40,7 @@ def together(figures: Iterable[Figures]) -> Figures:
 
 def less(whole: Figures, part: Figures) -> Figures:
     """Returns ``whole`` without ``part``, and 0 where that is more."""
-    return each(lambda there, taken: max(0, there - taken), whole, part)
+    return whole.without(part)
 
 
 def fits(part: Figures, whole: Figures) -> bool:

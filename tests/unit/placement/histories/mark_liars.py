@@ -100,7 +100,7 @@ def claims_bad_parts(node):
 
 
 def always_refuses(node):
-    node.capacity.reserve = lambda key, figures, ttl_s: False
+    node.capacity.reserve = lambda *_: False
     node.core.candidate._recent.refuses = lambda opened, free: False
 
 

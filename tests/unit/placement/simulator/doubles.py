@@ -240,8 +240,8 @@ class SimpleCapacity:
     def total(self):
         return self._total
 
-    def reserve(self, key, figures, ttl_s):
-        free = self.free(without=key)
+    def reserve(self, key, figures, ttl_s, withheld=None):
+        free = self.free(without=key).without(withheld)
         if any(getattr(free, name) < getattr(figures, name) for name in Figures.__slots__):
             return False
         self.taken[key] = (figures, self.clock.monotonic_s() + ttl_s)

@@ -1,0 +1,82 @@
+"""Draws and keeps the room that a node never offers to other organisations.
+
+A tenant sees every change of the reserve as a change of the offered room, and several draws average out. So the node stores
+amounts, not parts, and follows neither the setting nor its size afterwards. The draw comes from the node's key: a backup from
+before the draw gives the same amounts on a machine of the same size.
+"""
+
+import hmac
+import logging
+from collections.abc import Callable
+from dataclasses import astuple
+from pathlib import Path
+
+import msgspec
+
+from veil.agent.machine.promises import NOTHING
+from veil.durable import replace_file
+from veil.errors import ConfigInvalid
+from veil.types import Figures, Secret
+
+log = logging.getLogger(__name__)
+
+FILE = "reserve.json"
+
+SIZE_BITS = 6
+"""How many leading bits of a size count: a machine's memory differs a little from one kernel to the next."""
+
+
+class SecretReserve(msgspec.Struct, frozen=True, tag="secret-reserve/1"):
+    """Holds the amounts, and the setting with which they were drawn."""
+
+    percent: int
+    amounts: Figures
+
+
+NO_RESERVE = SecretReserve(0, NOTHING)
+
+
+def draw(key: Secret, percent: int, size: Figures) -> SecretReserve:
+    """Returns for each resource a uniform amount below ``percent`` of ``size``. GPUs are too few to hide. Pure."""
+
+    def amount(resource: str) -> int:
+        whole: int = getattr(size, resource)
+        dropped = max(0, whole.bit_length() - SIZE_BITS)
+        most = (whole >> dropped << dropped) * percent // 100
+        # Each bound has a lot of its own. With one lot, the difference of two draws would reveal both.
+        lot = hmac.digest(key.reveal(), f"veil/secret-reserve.1 {resource} {most}".encode(), "sha256")
+        return int.from_bytes(lot) % max(1, most)
+
+    amounts = {resource: amount(resource) for resource in ("cpu_milli", "memory_bytes", "disk_bytes")}
+    return SecretReserve(percent, Figures(**amounts, gpu_count=0))
+
+
+def load_reserve(directory: Path, key: Secret, percent: int, size: Callable[[], Figures]) -> SecretReserve:
+    """Returns the node's reserve, and draws it if ``percent`` asks for the first one. Blocks. Raises ConfigInvalid."""
+    path = directory / FILE
+    try:
+        if not path.exists():
+            if not percent:
+                return NO_RESERVE
+            replace_file(path, msgspec.json.encode(draw(key, percent, size())))
+            log.info("the secret reserve is drawn: repeat the node's backup, with %s", path)
+        reserve = msgspec.json.decode(path.read_bytes(), type=SecretReserve)
+    except OSError as error:
+        raise ConfigInvalid(f"{path}: {error.strerror}", hint="let the node's user read and write it") from error
+    except msgspec.DecodeError as error:
+        raise _damaged(path) from error
+    if min(reserve.percent, *astuple(reserve.amounts)) < 0:
+        raise _damaged(path)
+    if reserve.percent != percent:
+        log.warning(
+            "VEIL_SECRET_RESERVE_PERCENT is %d, but the reserve stays as drawn with %d, because tenants would see a change. "
+            "To change it anyway, delete %s and restart the node",
+            percent,
+            reserve.percent,
+            path,
+        )
+    return reserve
+
+
+def _damaged(path: Path) -> ConfigInvalid:
+    return ConfigInvalid(f"{path} is damaged", hint="restore it from the node's backup, or delete it to draw the reserve again")
