@@ -7,6 +7,7 @@ each defence; and the demand that packing loses for them.
 import sys
 import time
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import click
@@ -15,7 +16,9 @@ import msgspec
 from bench.leakage.bulk import Replicas, bulk
 from bench.leakage.counting import Counting
 from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, Watcher, learn
+from bench.leakage.plot import plot
 from bench.leakage.price import price
+from bench.leakage.reserves import measure_reserves, summary, table
 from bench.leakage.sealed import Offered, OwnMark
 from bench.leakage.searches import Repeated, Search
 from bench.leakage.spreading import EACH_NODE, Spreading
@@ -28,6 +31,8 @@ AFTER = (1, 8, 24)
 
 BULKS = (1, 8, 32)
 """Replicas of one workload, with all the decisions that place them."""
+
+WORST = "the worst party, with and without a reserve"
 
 PINNED = Rounds(sees="fits", candidates=1)
 
@@ -139,7 +144,10 @@ def bits(cluster: Cluster, rounds: Watcher | None, targets: int) -> dict[str, di
 @click.option("--targets", default=48, show_default=True, type=click.IntRange(2, 1000), help="Nodes that are asked about.")
 @click.option("--party", "word", default="", help="Only the rows whose party contains this text.")
 @click.option("--json", "as_json", is_flag=True, help="One line of JSON instead of tables.")
-def main(seed: int, targets: int, word: str, as_json: bool) -> None:
+@click.option(
+    "--plot", "picture", type=click.Path(dir_okay=False, path_type=Path), help="Draw the worst party into this SVG file."
+)
+def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool) -> None:
     """Simulate who learns how much of a node from decisions, and print it."""
     started_s = time.monotonic()
     clusters = {name: Cluster.simulated(seeds=range(seed, seed + 4), jobs=3000, levels=scale) for name, scale in LEVELS.items()}
@@ -161,8 +169,12 @@ def main(seed: int, targets: int, word: str, as_json: bool) -> None:
         party: dict(zip(RESOURCES, bulk(cluster, one), strict=True)) for party, one in ONE_WORKLOAD.items() if word in party
     }
     losses = price(seeds=range(seed, seed + 4), nodes=32)
+    reserves = measure_reserves(cluster, seeds=range(seed, seed + 4), targets=targets) if word in WORST or picture else {}
+    if picture:
+        picture.write_text(plot(reserves, entropy["memory"]))
     if as_json:
         result = {"seed": seed, "targets": targets, "entropy": entropy, "told": told, "at_once": at_once, "loss_pct": losses}
+        result |= summary(reserves) if reserves else {}
         sys.stdout.write(msgspec.json.encode(result | {"wall_s": time.monotonic() - started_s}).decode() + "\n")
         return
     click.echo("\n| one workload, 16 candidates: who watches, and its replicas | " + " | ".join(RESOURCES) + " |\n|---|---|---|")
@@ -171,6 +183,8 @@ def main(seed: int, targets: int, word: str, as_json: bool) -> None:
     click.echo("\n| accepted demand lost, % | mean of mixes | worst mix |\n|---|---|---|")
     for name, (mean, worst) in losses.items():
         click.echo(f"| {name} | {mean:.2f} | {worst:.2f} |")
+    if reserves:
+        click.echo("\n" + table(reserves))
     click.echo(f"\n{time.monotonic() - started_s:.0f} s")
 
 

@@ -5,9 +5,10 @@ favours whoever asks. The others are drawn anew for each decision, which favours
 size of the encoding. What nodes answer is what the encoding has them answer: their tables, and the slots that a demand selects.
 """
 
-from collections.abc import Hashable, Sequence
-from dataclasses import dataclass
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
+from itertools import islice
 from math import comb
 from typing import Literal, Protocol
 
@@ -25,6 +26,7 @@ EVERY = 5
 """Of the encoding's sizes: what is told of the steps between is left out."""
 
 RESOURCES = ("cpu", "memory")
+MEMORY = RESOURCES.index("memory")
 
 AS_IT_IS, BEFORE = "as it is", "if levels told what is left over alone"
 LEVELS: dict[str, Scale] = {AS_IT_IS: "even", BEFORE: "left-over"}
@@ -54,17 +56,25 @@ class Cluster:
     free: Floats
     left_over: Floats
     encoding: Encoding
+    memory_sizes: Floats
+    """(samples): all the memory of each node, with its reserve."""
+    placed: float
+    """The part of the demand that found a place."""
 
     @classmethod
-    def simulated(cls, *, seeds: range, jobs: int, levels: Scale = "even") -> "Cluster":
+    def simulated(cls, *, seeds: range, jobs: int, levels: Scale = "even", reserve_percent: int = 0) -> "Cluster":
+        """With a secret reserve on every node, ``free`` is what they offer."""
         whole = default_encoding()
         encoding = structs.replace(whole.resized(whole.resources[:CELLED], whole.reference), levels=levels)
         past = history(seeds=seeds, nodes=32, jobs=jobs, resources=CELLED)
-        watched = _Watched(past, encoding, seeds.start)
-        simulate(past, watched)
+        withheld = past.capacity * np.random.default_rng(2).random(past.capacity.shape) * reserve_percent / 100
+        offered = replace(past, capacity=past.capacity - withheld.astype(np.int64))
+        watched = _Watched(offered, encoding, seeds.start)
+        placed = float(simulate(offered, watched).accepted.mean())
         parts = [(one / past.capacity[:CELLED]).mean(axis=0).ravel() for one in watched.seen]
         free = np.concatenate([one.reshape(CELLED, -1) for one in watched.seen], axis=1).astype(float)
-        return cls(free, np.concatenate(parts), encoding)
+        sizes = np.tile(past.capacity[MEMORY].ravel(), len(watched.seen)).astype(float)
+        return cls(free, np.concatenate(parts), encoding, sizes, placed)
 
     @cached_property
     def edges(self) -> list[Floats]:
@@ -263,24 +273,37 @@ def learn(cluster: Cluster, rounds: Watcher, about: int, *, decisions: int, targ
 
     Counted is the expected fall of entropy given all answers before: the mean of the falls themselves, with less scatter.
     """
+    told = np.zeros((targets, decisions + 1))
+    for run, answers in enumerate(inquiries(cluster, rounds, about, targets=targets, repeats=repeats)):
+        told[run, 1:] = np.cumsum([gain for gain, _ in islice(answers, decisions)])
+    error = told.std(axis=0, ddof=1) / np.sqrt(targets)
+    return Learnt(told.mean(axis=0).tolist(), error.tolist())
+
+
+Inquiry = Iterator[tuple[float, Floats]]
+"""For each decision about one node, without end: the bits that it was expected to reveal, and the belief after it."""
+
+
+def inquiries(cluster: Cluster, rounds: Watcher, about: int, *, targets: int, repeats: bool = False) -> Iterator[Inquiry]:
+    """Returns an inquiry for each target. They share one source of randomness."""
     asked = _channels(cluster, rounds)
     rng = np.random.default_rng(5)
-    told = np.zeros((targets, decisions + 1))
     letters = "xy"[about]
-    for run, truth in enumerate(_truths(cluster, about, targets)):
-        belief, best = cluster.prior.astype(np.float32), 0
-        for decision in range(decisions):
+
+    def inquiry(truth: tuple[int, int]) -> Inquiry:
+        belief, best = cluster.prior.astype(np.float32), None
+        while True:
             joint = np.einsum(f"doxy,xy->do{letters}", asked, belief, optimize=True)
             weight = joint.sum(axis=-1)
             expected = (weight * entropy(joint / np.maximum(weight, 1e-30)[..., None])).sum(axis=1)
-            best = best if repeats and decision else int(expected.argmin())
+            best = best if repeats and best is not None else int(expected.argmin())
             chances = asked[best][:, truth[0], truth[1]].astype(float)
             outcome = int(rng.choice(len(chances), p=chances / chances.sum()))
             belief = belief * asked[best][outcome]
             belief /= belief.sum()
-            told[run, decision + 1] = told[run, decision] + entropy(joint[best].sum(axis=0)) - expected[best]
-    error = told.std(axis=0, ddof=1) / np.sqrt(targets)
-    return Learnt(told.mean(axis=0).tolist(), error.tolist())
+            yield float(entropy(joint[best].sum(axis=0)) - expected[best]), belief.astype(float)
+
+    return map(inquiry, _truths(cluster, about, targets))
 
 
 @lru_cache(maxsize=1)

@@ -61,6 +61,8 @@ def objects() -> list[Obj]:
         "OperatorFunded", False, "NoEther", f"the operator's account {OPERATORS['berlin']} has no ether: send it some"
     )
     found = [member("berlin", conditions=[*well, funds]), member("paris"), member("oslo", phase="Cordoned")]
+    asked = [{"organisation": OPERATORS["paris"], "rounds": 41, "knownBits": 3.1}]
+    found[0]["status"]["exposure"] = {"reservePercent": 10, "allBits": 5.4, "organisations": asked}
     found.append(member("lisbon", mesh="dead"))
     for name, ready, replicas, reason in (("web", 3, 3, ""), ("import", 0, 2, "NoNodeFits"), ("mail", 1, 2, "")):
         workload = a_workload(name, replicas=replicas)

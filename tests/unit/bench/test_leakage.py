@@ -10,6 +10,8 @@ from bench.leakage.__main__ import ALL_MARKED, ORGANISATIONS, PINNED, THREE
 from bench.leakage.bulk import Replicas, bulk
 from bench.leakage.counting import Counting
 from bench.leakage.model import Cluster, Rounds, Watcher, learn
+from bench.leakage.plot import BOTTOM, LEFT, RIGHT, TOP, plot
+from bench.leakage.reserves import PERCENTS, WORKLOADS, ReserveFigures, hidden, hidden_for_good, summary, table
 from bench.leakage.sealed import OwnMark
 from bench.leakage.searches import Search
 from bench.leakage.spreading import EACH_NODE, Spreading
@@ -146,3 +148,20 @@ def test_the_model_of_spreading_makes_the_offers_that_the_coordinator_makes(orga
         order = [nodes[number] for number in lots.argsort() if np.isfinite(lots[number])]
         made = OffersApart(order, [0, 1, 2], APART, (), tally).next()
         assert {peer for peer, _ in made} == {nodes[number] for number in np.flatnonzero(offered)}
+
+
+@pytest.mark.simulation
+def test_questions_come_close_to_a_reserve_and_not_past_it(cluster: Cluster) -> None:
+    plain, reserved = (hidden(cluster, percent, Counting(marks=16), targets=12) for percent in (0, 10))
+    assert hidden_for_good(cluster, 0) < 0.01 < plain[-1] < 1
+    assert reserved[-1] == pytest.approx(hidden_for_good(cluster, 10), abs=0.4)
+    assert reserved[0] - 1 > reserved[-1] > 1.8
+
+
+def test_json_table_and_plot_show_each_reserve() -> None:
+    known = {count: count / 200 for count in WORKLOADS}
+    reserves = {one: ReserveFigures(known_bits=known, hidden_for_good_bits=one / 10, less_placed_pct=2) for one in (0, *PERCENTS)}
+    assert summary(reserves).items() >= {"worst_after_8": 0.04, "worst_after_1000": 5, "hidden_for_good_bits": 1}.items()
+    assert "| up to 10 % | 0.0 | 0.1 | 5.0 | 1.0 | 2.0 % |" in table(reserves)
+    picture = plot(reserves, 5)
+    assert picture.count(f'"{LEFT},{BOTTOM} ') == picture.count(f' {RIGHT},{TOP}"') == len(reserves)

@@ -336,6 +336,16 @@ async def test_cordon_and_uncordon(served: FakeNode, veil: Veil) -> None:
     assert "--dir" in (await veil("node", "cordon", "node-1", "--keystore", "admin.key")).err
 
 
+async def test_exposure_shows_what_each_organisation_can_know(served: FakeNode, veil: Veil) -> None:
+    node = served.store.put(a_node())
+    assert "as its operator" in (await veil("node", "exposure")).err
+    shown = {"reservePercent": 10, "allBits": 5.4, "organisations": [{"organisation": "others", "rounds": 41, "knownBits": 3.1}]}
+    served.store.put({**node, "status": {**node["status"], "exposure": shown}})
+    lines = (await veil("node", "exposure")).out.splitlines()
+    assert lines[1:] == ["others         41       3.1 of 5.4 bits", "secret reserve: up to 10 %"]
+    assert json.loads((await veil("node", "exposure", "-o", "json")).out) == shown
+
+
 async def test_evict_waits_until_the_instance_is_gone(served: FakeNode, veil: Veil) -> None:
     served.drainer.here = {"hello-1-0", "hello-1-1", "hello-1-2"}
     assert (await veil("node", "evict", "hello-1-0")).out == "instance/hello-1-0 evicted\n"

@@ -50,9 +50,9 @@ def check_no_guest(caller: Caller, what: str) -> None:
 
 
 def as_seen(caller: Caller, obj: Obj) -> Obj:
-    """Returns ``obj`` as ``caller`` sees it: a guest gets a Node without what it says of its own troubles."""
+    """Returns ``obj`` as ``caller`` sees it: a guest gets a Node without what it says of its own troubles and exposure."""
     if not isinstance(caller, Guest) or obj["kind"] != "Node":
         return obj
-    status = obj.get("status") or {}
+    status = {name: value for name, value in (obj.get("status") or {}).items() if name != "exposure"}
     conditions = [entry for entry in status.get("conditions") or [] if entry["type"] in SEEN_BY_ALL]
     return {**obj, "status": {**status, "conditions": conditions}}

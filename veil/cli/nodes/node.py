@@ -13,6 +13,7 @@ from veil.cli.connection import parse_duration
 from veil.cli.groups import CommandGroup
 from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
+from veil.cli.nodes.exposure import exposure
 from veil.cli.nodes.init import init
 from veil.cli.nodes.mark_down import mark_down
 from veil.cli.nodes.node_accounts import reassign, set_operator, set_payee
@@ -48,7 +49,7 @@ def node() -> None:
     """
 
 
-for command in (init, cordon, uncordon, drain, evict, mark_down, node_key, reassign, set_operator, set_payee):
+for command in (init, cordon, uncordon, drain, evict, exposure, mark_down, node_key, reassign, set_operator, set_payee):
     node.add_command(command)
 node.add_old_name("operator", set_operator)
 node.add_old_name("payee", set_payee)

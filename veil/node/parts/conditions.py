@@ -82,7 +82,7 @@ def make_health(
         state.viewpoint.name,
         table,
         lambda: rfc3339(base.clock.now_s()),
-        lambda: facts_of(epochs.parts, state.projection, state.view.policy()),
+        lambda: facts_of(epochs.parts, state.projection, state.view.policy()) | work.exposure.facts(),
     )
     return Health(
         table=table,

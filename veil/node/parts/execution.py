@@ -1,11 +1,13 @@
 """These parts take part in placement rounds, run what the node wins, and rid the node of it again."""
 
 from dataclasses import dataclass, replace
+from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.agent.machine.secret_reserve import load_reserve
+from veil.agent.machine.secret_reserve import SecretReserve, load_reserve
 from veil.node.allowed_images import AllowedImages
+from veil.node.conditions.exposure import Exposure, other_organisations
 from veil.node.draining import Draining
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
@@ -24,6 +26,7 @@ from veil.signatures.signers import read_signer
 from veil.signatures.verifier import SignatureVerifier
 from veil.store.pads import PadFiles
 from veil.store.transcripts import Transcripts
+from veil.types import Figures, ObjectId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +38,7 @@ class Execution:
     allowed_images: AllowedImages
     hosting: Hosting
     draining: Draining
+    exposure: Exposure
 
 
 def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circles: Circles) -> Execution:
@@ -44,7 +48,12 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
     )
     allowed_images = AllowedImages(state.projection, state.mesh, _signed_images(base, state))
     hosting = _hosting(base, state, allowed_images, circles)
-    placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed)
+    reserve = load_reserve(
+        base.settings.directory, base.identity.seed, base.settings.secret_reserve_percent, hosting.capacity.total
+    )
+    strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
+    exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers)
+    placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
     draining = Draining(
         placement,
         name=state.viewpoint.name,
@@ -60,6 +69,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         allowed_images=allowed_images,
         hosting=hosting,
         draining=draining,
+        exposure=exposure,
     )
 
 
@@ -77,10 +87,21 @@ def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circl
 
 
 def _placement(
-    base: Foundation, state: ClusterState, keys: KeyEpochs, hosting: Hosting, transcripts: Transcripts, signed: SignedImages
+    base: Foundation,
+    state: ClusterState,
+    keys: KeyEpochs,
+    hosting: Hosting,
+    transcripts: Transcripts,
+    signed: SignedImages,
+    *,
+    reserve: SecretReserve,
+    exposure: Exposure,
 ) -> PlacementService:
     settings = base.settings
-    reserve = load_reserve(settings.directory, base.identity.seed, settings.secret_reserve_percent, hosting.capacity.total)
+
+    def withheld(workload: ObjectId) -> Figures | None:
+        return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
+
     return PlacementService(
         node=Participant(
             identity=base.identity,
@@ -100,7 +121,8 @@ def _placement(
                 gives=hosting.gives,
                 refuses=hosting.refuses,
                 overhead_bytes=base.classes.overhead_bytes,
-                withheld=lambda workload: reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None,
+                withheld=withheld,
+                answered=lambda workload: exposure.answered(workload, with_reserve=withheld(workload) is not None),
             ),
         ),
         storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),

@@ -81,6 +81,8 @@ class Traits:
     """What each container of a workload with that node selector takes of memory here, beside what it asks for."""
     withheld: Callable[[ObjectId], Figures | None] = lambda workload: None
     """Returns the secret reserve, unless the workload may use it. Every answer about room leaves it out."""
+    answered: Callable[[ObjectId], None] = lambda workload: None
+    """Is called once for each round that the node answers, for the operator's count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

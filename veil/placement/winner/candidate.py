@@ -156,6 +156,7 @@ class Candidate:
         commit = self.local.send(sender, Commit(round=round, telemetry=told.digest))
         self._rounds[round] = _Answered(signed, sender, told, commit)
         _trim(self._rounds)
+        self.local.traits.answered(found.object_id)
         return [commit]
 
     def on_passed_open(self, by: PeerId, opened: Open, signed: Signed) -> Effects:

@@ -33,3 +33,8 @@ class Counters:
         """The highest number given out or reserved; 0 for none."""
         row = self._database.execute("SELECT value FROM counters WHERE name=?", (name,)).fetchone()
         return row[0] if row else 0
+
+    def under(self, prefix: str) -> dict[str, int]:
+        """Returns the counters whose names begin with ``prefix``, by the rest of their names."""
+        rows = self._database.execute("SELECT name, value FROM counters WHERE instr(name, ?) = 1 ORDER BY name", (prefix,))
+        return {name.removeprefix(prefix): value for name, value in rows}

@@ -536,3 +536,10 @@ def test_an_opening_waits_for_its_workload_to_be_seen(table, winner):
     assert commits() == []
     table.view.objects |= rows
     assert commits() == [winner.coordinator]
+
+
+def test_a_repeated_opening_counts_as_one_answered_round(table):
+    answered = []
+    node = Winner(table, traits=Traits(answered=answered.append))
+    assert node.open() == node.open()
+    assert answered == [table.opened().object_id]

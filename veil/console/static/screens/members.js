@@ -23,6 +23,13 @@ const OwnTroubles = ({ node, words }) => {
     <p class="command"><code>veil doctor</code> says what to do about each.</p>`;
 };
 
+/** Only the node that is asked has this, and only for its operator. */
+const Exposure = ({ of: { organisations, allBits, reservePercent } }) => html`<h2>What others can know of its free memory</h2>
+  ${organisations.length ? html`<${Wide} label="Exposure"><table><thead><tr><th>Organisation</th><th>Rounds</th><th>Can know</th></tr></thead>
+    <tbody>${organisations.map((one) => html`<tr key=${one.organisation}><td><code>${one.organisation}</code></td><td>${one.rounds}</td>
+      <td>${one.knownBits.toFixed(1)} of ${allBits} bits</td></tr>`)}</tbody></table><//>` : html`<p>No rounds of other organisations yet.</p>`}
+  <p class="note">Each bit halves the possible range. The bits are simulated for the worst party. Secret reserve: ${reservePercent ? `up to ${reservePercent} %` : "none"}.</p>`;
+
 const Member = ({ node }) => html`<h1>${node.metadata.name}</h1>
   <${Facts} facts=${{
     "In the registry": html`<${Mark} state=${node.status.phase} />`, "Seen from here": html`<${Mark} state=${node.status.mesh} />`,
@@ -34,6 +41,7 @@ const Member = ({ node }) => html`<h1>${node.metadata.name}</h1>
   <${Wide} label="Conditions"><table><thead><tr><th>Condition</th><th>Is</th><th>Reason</th><th>Message</th><th>Since</th></tr></thead>
     <tbody>${(node.status.conditions ?? []).map((one) => html`<tr key=${one.type}><td>${one.type}</td><td><${Mark} state=${one.status} /></td>
       <td>${one.reason}</td><td>${one.message}</td><td>${one.lastTransitionTime && age(one.lastTransitionTime)}</td></tr>`)}</tbody></table><//>
+  ${node.status.exposure && html`<${Exposure} of=${node.status.exposure} />`}
   <p class="note">Free capacity is not shown, because each node knows only its own.</p>
   <${Command}>veil describe node ${node.metadata.name}<//>`;
 

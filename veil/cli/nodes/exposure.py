@@ -1,0 +1,41 @@
+"""Implements `veil node exposure`: what other organisations can know of a node's free memory."""
+
+from pathlib import Path
+
+import click
+
+from veil.cli.connection import NodeConnection
+from veil.cli.nodes.cordon import client_of
+from veil.cli.output import columns, dump
+from veil.cli.registry.administration import optional_directory_option, output_option
+
+
+@click.command(short_help="show what others can know of this node")
+@output_option
+@optional_directory_option
+@click.pass_obj
+def exposure(connection: NodeConnection, output: str, directory: Path | None) -> None:
+    """Show how many rounds this node has answered for each other organisation, and what they can reveal of its free memory.
+
+    Each bit halves the possible range. The bits are simulated for the worst party and an unchanged load, and the counts are up
+    to a minute old. Run the command with the node's own kubeconfig or --dir.
+    """
+    from veil.client.kinds import NODES
+    from veil.errors import NotFound
+
+    with client_of(connection, directory) as client:
+        nodes = client.list(NODES)["items"]
+    shown = next((node["status"]["exposure"] for node in nodes if "exposure" in node.get("status", {})), None)
+    if shown is None:
+        raise NotFound("the node shows no exposure", hint="ask a registered node of version 0.8.0 or later, as its operator")
+    if output == "json":
+        click.echo(dump(shown, "json"))
+        return
+    rows = [
+        (one["organisation"], one["rounds"], f"{one['knownBits']} of {shown['allBits']} bits") for one in shown["organisations"]
+    ]
+    click.echo(
+        "\n".join(columns(("ORGANISATION", "ROUNDS", "CAN KNOW"), rows)) if rows else "no rounds of other organisations yet"
+    )
+    percent = shown["reservePercent"]
+    click.echo("secret reserve: " + (f"up to {percent} %" if percent else "none (docs/how-to/keep-a-secret-reserve.md)"))

@@ -1,0 +1,93 @@
+"""Counts the rounds that this node answers for other organisations, and estimates what each can know of it by now.
+
+The node cannot see what a party made of a round. So it assumes the worst party of the leakage meter, and an unchanged load.
+"""
+
+import logging
+from collections import Counter
+from collections.abc import Callable
+
+from veil.errors import StorageUnavailable
+from veil.placement.ports import ClusterView
+from veil.placement.promises import organisation_in
+from veil.store.journal.counters import Counters
+from veil.store.projection import Projection
+from veil.types import Clock, Obj, ObjectId, PeerId
+
+log = logging.getLogger(__name__)
+
+ALL_BITS = 5.4
+ROUNDS = (1, 2, 3, 4, 6, 8, 24)
+KNOWN_BITS = {
+    0: (1.6, 2.7, 3.6, 4.4, 4.9, 4.9, 4.9, 5.4),
+    5: (1.9, 2.6, 3.1, 3.5, 3.7, 3.7, 3.7, 3.8),
+    10: (1.8, 2.3, 2.6, 2.9, 3.0, 3.1, 3.1, 3.1),
+    20: (1.6, 2.0, 2.2, 2.3, 2.4, 2.4, 2.4, 2.4),
+}
+"""By the reserve's percent: the bits of free memory that are known after ROUNDS, and last the most that can ever be known.
+
+The figures are those of ``python -m bench.leakage --party worst --json``.
+"""
+
+OTHERS = "others"
+"""Stands for all accounts whose organisation operates no member: they cost nothing to make."""
+
+SAVE_S = 60
+"""How often counts go to the journal and the Node. A round never waits for the disk, and a stop loses this much."""
+
+_ANSWERED, _UNRESERVED = "rounds-answered-", "rounds-unreserved-"
+"""With an organisation, these name its counters: of all rounds, and of those that saw all free room."""
+
+
+def known_bits(rounds: int, percent: int) -> float:
+    """Returns the meter's figure for the next higher number of rounds and the next smaller reserve that it has."""
+    curve = KNOWN_BITS[max(one for one in KNOWN_BITS if one <= percent)]
+    return curve[sum(one < rounds for one in ROUNDS)] if rounds else 0.0
+
+
+class Exposure:
+    """Keeps the counts. ``strangers`` returns the other organisations that own a workload."""
+
+    def __init__(self, counters: Counters, clock: Clock, percent: int, strangers: Callable[[ObjectId], set[str]]) -> None:
+        self._counters = counters
+        self._clock = clock
+        self._percent = percent
+        self._strangers = strangers
+        self._unsaved: Counter[str] = Counter()
+        self._save_s = float("-inf")
+        self._shown: Obj = {}
+
+    def answered(self, workload: ObjectId, *, with_reserve: bool) -> None:
+        """Counts one round about the workload."""
+        kinds = (_ANSWERED,) if with_reserve else (_ANSWERED, _UNRESERVED)
+        self._unsaved.update(kind + one for one in self._strangers(workload) for kind in kinds)
+
+    def facts(self) -> Obj:
+        """Saves the counts if that is due, and returns the saved ones for the status of the Node."""
+        if self._clock.monotonic_s() >= self._save_s:
+            self._save_s = self._clock.monotonic_s() + SAVE_S
+            self._save()
+            rows = [self._row(*one) for one in Counter(self._counters.under(_ANSWERED)).most_common()]
+            self._shown = {"reservePercent": self._percent, "allBits": ALL_BITS, "organisations": rows}
+        return {"exposure": self._shown}
+
+    def _save(self) -> None:
+        try:
+            for name, count in list(self._unsaved.items()):
+                self._counters.reserve(name, count)
+                del self._unsaved[name]
+        except StorageUnavailable as error:
+            log.warning("the counts of answered rounds are saved later: %s", error.message)
+
+    def _row(self, organisation: str, rounds: int) -> Obj:
+        bits = max(known_bits(rounds, self._percent), known_bits(self._counters.value(_UNRESERVED + organisation), 0))
+        return {"organisation": organisation, "rounds": rounds, "knownBits": bits}
+
+
+def other_organisations(view: ClusterView, projection: Projection, peer: PeerId, workload: ObjectId) -> set[str]:
+    """Returns the organisations that own the workload, without that of the node ``peer``."""
+    rows = view.nodes()
+    operating = rows.derived("operating", lambda: frozenset(row.organisation for row in rows if row.is_member))
+    owners = set(map(projection.organisation_of, view.asker(workload).accounts))
+    own = organisation_in(projection, peer)
+    return {one if one in operating else OTHERS for one in owners if one != own} if owners else {OTHERS}
