@@ -1,5 +1,7 @@
-"""A container whose AppArmor profile is gone: Docker was removed, or is not up yet after the machine's start."""
+"""Veil's AppArmor profile compiles, and a container starts although the profile that it had is gone."""
 
+import shutil
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
@@ -7,6 +9,7 @@ import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd import spec as specification
+from veil.runtime.containerd.isolation.apparmor import SOURCE
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState
 
@@ -27,3 +30,15 @@ async def test_it_starts_without_a_profile_that_is_gone(
     finally:
         await runtime.delete("it")
         await runtime.close()
+
+
+@pytest.mark.parametrize(("rule", "is_accepted"), [("deny mount,", True), ("deny mounts,", False)])
+def test_the_profile_compiles_and_one_with_a_wrong_rule_does_not(rule: str, is_accepted: bool) -> None:
+    unpacked = Path(__file__).parents[3] / ".setup" / "apparmor_parser"
+    parser = shutil.which("apparmor_parser") or next(unpacked.glob("**/sbin/apparmor_parser"), None)
+    if parser is None:
+        pytest.skip("run `make .setup/apparmor_parser`")
+    base = (unpacked if Path(parser).is_relative_to(unpacked) else Path("/")) / "etc/apparmor.d"
+    command = [parser, "--skip-kernel-load", "--skip-cache", f"--base={base}", f"--kernel-features={base}/abi/3.0"]
+    done = subprocess.run(command, input=SOURCE.read_text().replace("deny mount,", rule), capture_output=True, text=True)
+    assert (done.returncode == 0) == is_accepted, done.stderr
