@@ -41,7 +41,7 @@ VEIL_NFS_MOUNTS={GUEST}:{EXPORT}={MOUNTED}
 
 DISKS = f"""
 mkdir -p {CLAIMS} {EXPORT} {MOUNTED} {COPIES} {REPOSITORIES}
-echo '/dev/vdb {CLAIMS} ext4 nofail 0 0' >> /etc/fstab
+echo '/dev/vdb {CLAIMS} ext4 nofail,x-systemd.device-timeout=0 0 0' >> /etc/fstab
 fallocate -l 256M /swap; chmod 600 /swap; mkswap -q /swap; echo '/swap none swap sw 0 0' >> /etc/fstab
 systemctl daemon-reload; mount -a; swapon -a
 """
