@@ -79,9 +79,15 @@ def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
         yield Duty.PLACEMENT
     if event.type != "DELETED" and _ends(after) and not (before is not None and _ends(before)):
         yield Duty.FOREIGN
+    if (before is not None and _is_ready(before)) != (event.type != "DELETED" and _is_ready(after)):
+        yield Duty.SERVICES  # a replica that stops has to be out of its services before its preStop hook ends
     workload = store.find("Workload", after["metadata"]["namespace"], after["spec"]["workload"])
     if workload is not None and Duty.DATA in _records_of(workload):
         yield Duty.DATA
+
+
+def _is_ready(instance: Obj) -> bool:
+    return bool((instance.get("status") or {}).get("ready"))
 
 
 def _ends(instance: Obj) -> bool:

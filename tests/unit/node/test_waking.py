@@ -39,10 +39,24 @@ def test_placement_is_woken_when_an_instance_comes_ends_or_goes_and_not_by_its_s
     world, both = World(), {Duty.STATUS, Duty.PLACEMENT}
     ending = an_instance() | {"metadata": an_instance()["metadata"] | {"deletionTimestamp": "2026-01-01T00:00:00Z"}}
     assert woken_by(world, lambda: world.store.put(an_instance(phase="Pending"))) == both
-    assert woken_by(world, lambda: world.store.put(an_instance())) == {Duty.STATUS}
+    assert woken_by(world, lambda: world.store.put(an_instance())) == {Duty.STATUS, Duty.SERVICES}
     assert woken_by(world, lambda: world.store.put(ending)) == {*both, Duty.FOREIGN}
     assert woken_by(world, lambda: world.store.put(an_instance())) == both
-    assert woken_by(world, lambda: world.store.delete("Instance", "default", "hello-1-0")) == both
+    assert woken_by(world, lambda: world.store.delete("Instance", "default", "hello-1-0")) == {*both, Duty.SERVICES}
+
+
+def test_services_follow_at_once_when_a_replica_becomes_ready_or_ceases_to_be() -> None:
+    world = World()
+
+    def wakes(**status: object) -> bool:
+        return Duty.SERVICES in woken_by(world, lambda: world.store.put(an_instance() | {"status": status}))
+
+    assert not wakes(phase="Pending")
+    assert wakes(phase="Running", ready=True)
+    assert not wakes(phase="Running", ready=True, restarts=1)
+    assert wakes(phase="Terminating", ready=False)
+    assert wakes(phase="Running", ready=True)
+    assert Duty.SERVICES in woken_by(world, lambda: world.store.delete("Instance", "default", "hello-1-0"))
 
 
 @pytest.mark.parametrize(
@@ -60,7 +74,7 @@ def test_a_record_is_looked_at_only_for_workloads_that_have_it(spec: Obj, record
     world = World()
     world.store.put(an_instance(phase="Pending"))
     assert woken_by(world, lambda: world.store.put(a_workload(**spec))) == {Duty.STATUS, *records}
-    assert woken_by(world, lambda: world.store.put(an_instance())) == {Duty.STATUS, *(records & {Duty.DATA})}
+    assert woken_by(world, lambda: world.store.put(an_instance(ready=False))) == {Duty.STATUS, *(records & {Duty.DATA})}
 
 
 async def test_a_status_is_computed_again_after_every_write_but_its_own() -> None:
