@@ -106,6 +106,15 @@ def is_bare_name(words: tuple[str, ...]) -> bool:
     return False
 
 
+def refuse_beside_names(wanted: list[tuple[Any, str]], options: dict[str, object]) -> None:
+    """Raises ConfigInvalid if objects are named and one of the selecting ``options`` is set: it would have no effect."""
+    from veil.errors import ConfigInvalid
+
+    given = [option for option, value in options.items() if value]
+    if given and any(name for _, name in wanted):
+        raise ConfigInvalid(f"{given[0]} cannot be combined with names", hint=f"leave out the names, or {given[0]}")
+
+
 def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple[Any, str]]:
     """Returns resources and names of ``kind name name…`` or ``kind/name kind/name…``; a kind alone has the name "".
 

@@ -24,6 +24,8 @@ def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
     [
         ("create -f web.yaml", "did you mean `veil apply -f FILE`?"),
         ("get deploymnets", "hint: did you mean deployments?"),
+        ("get wl web -n shop -l app=db", "-l cannot be combined with names"),
+        ("delete wl web -n shop -l app=db", "-l cannot be combined with names"),
         ("delete secert/x", "hint: did you mean secret?"),
         ("logs -n shop wbe", "hint: did you mean web? `veil get instances,workloads -n shop` lists them"),
         ("exec -n shop wbe -- sh", "hint: did you mean web?"),
@@ -53,6 +55,13 @@ async def test_all_is_listed_and_never_deleted(veil: Veil, served: FakeNode) -> 
     served.store.put(an_instance())
     assert (await veil("get", "all", "-A", "-o", "name")).out.split() == ["workload.veil.dev/web", "instance.veil.dev/hello-1-0"]
     assert "there is no kind 'all'" in (await veil("delete", "all")).err
+
+
+async def test_a_selector_limits_what_a_manifest_deletes(veil: Veil, tmp_path: Path) -> None:
+    each = "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {0}, namespace: shop, labels: {{app: {0}}}}}}}"
+    (file := tmp_path / "both.yaml").write_text(f"{each.format('web')}\n---\n{each.format('db')}")
+    assert (await veil("apply", "-f", str(file))).code == 0
+    assert (await veil("delete", "-f", str(file), "-l", "app=web", "--no-wait")).out == "configmap.veil.dev/web deleted\n"
 
 
 async def test_the_nodes_hint_gets_the_namespace_of_a_manifest(veil: Veil, served: FakeNode, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, selector_option
+from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, refuse_beside_names, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
@@ -56,6 +56,7 @@ def delete(
     """Delete objects by name, by label or by manifest."""
     from veil.client.kinds import of_object
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
+    from veil.manifest.values.selectors import selector as matching
 
     def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
         """Deletes the object, and returns it with its uid if it was there."""
@@ -84,14 +85,15 @@ def delete(
     where = connection.namespace(namespace)
     with connection.client() as client:
         if files or kustomize:
-            doomed = []
+            doomed, is_selected = [], matching(labels=selector)
             for given in reversed(given_objects(files, kustomize, recursive=recursive, rules=False)):
                 metadata = in_namespace(given.obj, connection, namespace)["metadata"]
-                doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))
+                if is_selected(given.obj):
+                    doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))
         else:
             doomed = _named(client, words, where, selector, everything)
-            if not doomed:
-                click.echo("nothing was found to delete", err=True)
+        if not doomed:
+            click.echo("nothing was found to delete", err=True)
         groups = independent(doomed, lambda one: (one[0].kind, one[1], one[2]))
         again = "repeat the command with --ignore-not-found"
         several(connection, groups, delete_one, tell, Deed("deleting", "deleted", lambda one: f"{one[0].kind} {one[2]}", again))
@@ -104,8 +106,9 @@ def delete(
 def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool) -> "list[Doomed]":
     from veil.errors import ConfigInvalid
 
-    found = []
-    for resource, name in names_of(words, kind_needed=True):
+    found, wanted = [], names_of(words, kind_needed=True)
+    refuse_beside_names(wanted, {"-l": selector, "--all": everything})
+    for resource, name in wanted:
         if name:
             found.append((resource, where, name, ""))
         elif selector or everything:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, selector_option
+from veil.cli.connection import NodeConnection, names_of, namespace_option, refuse_beside_names, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects import jsonpath
 from veil.cli.output import columns, dump, print_warning, table_rows, without_notes
@@ -74,6 +74,7 @@ def get(
     from veil.errors import ConfigInvalid
 
     wanted = names_of((ALL,) if words == ("all",) else words, kind_needed=True)
+    refuse_beside_names(wanted, {"-l": selector, "--field-selector": fields})
     where = "" if all_namespaces else connection.namespace(namespace)
     if watch and len(wanted) > 1:
         raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")
