@@ -16,17 +16,18 @@ from veil.fhe.material import EpochMaterial
 from veil.identity import Identity
 from veil.types import ClusterId, Digest, PeerId
 from veil.wire.codec import digest, encode
-from veil.wire.dealers import JointKeyEpoch, ShareBoxes, check_dealers
+from veil.wire.dealers import JointKeyEpoch, ShareBoxes, SignedEpoch, TwinKeyEpoch, check_dealers
+from veil.wire.nodes import KeyEpoch
 from veil.wire.signed import sign, verify_signature
 
-__all__ = ["Draft", "approve", "approved", "check_approval", "check_dealers", "joint_draft"]
+__all__ = ["Draft", "approve", "approved", "check_approval", "check_dealers", "joint_draft", "twin_draft"]
 
 
 @dataclass(frozen=True, slots=True)
 class Draft:
     """Holds a joint epoch without signatures, and every blob that it names."""
 
-    epoch: JointKeyEpoch
+    epoch: SignedEpoch
     blobs: Mapping[Digest, bytes] = field(repr=False)
 
     @property
@@ -50,16 +51,35 @@ def joint_draft(
 ) -> Draft:
     """Returns the draft. ``material`` has its classes; ``boxes[member][dealer]`` are in the order of ``committee`` and
     ``dealers``, which ascend."""
+    common, blobs = _published(material, committee, boxes, mode, dealers)
+    epoch = JointKeyEpoch(
+        **asdict(common), dealers=tuple(dealers), runs=runs, kept=kept, block=block, block_hash=block_hash, signatures=()
+    )
+    return Draft(epoch, blobs)
+
+
+def twin_draft(material: EpochMaterial, committee: Committee, boxes: Sequence[Sequence[bytes]]) -> Draft:
+    """Returns the draft of twins, which are the committee's members. It takes ``boxes[member][pair]``."""
+    dealers = tuple(sorted(committee.peers))
+    common, blobs = _published(material, committee, boxes, "threshold", dealers)
+    return Draft(TwinKeyEpoch(**asdict(common), dealers=dealers, signatures=()), blobs)
+
+
+def _published(
+    material: EpochMaterial,
+    committee: Committee,
+    boxes: Sequence[Sequence[bytes]],
+    mode: Literal["threshold", "designated"],
+    dealers: Sequence[PeerId],
+) -> tuple[KeyEpoch, dict[Digest, bytes]]:
+    """Returns the fields that every epoch has, and the blobs that they name."""
     assert material.classes, "members could not check their evaluators"
     assert list(dealers) == sorted(set(dealers))
     assert [len(of_member) for of_member in boxes] == [len(dealers)] * len(committee.peers)
     sealed = tuple(encode(ShareBoxes(boxes=tuple(of_member))) for of_member in boxes)
     common, blobs = publication(CeremonyResult(material, sealed), committee.peers, mode=mode)
     del blobs[digest(common)]
-    epoch = JointKeyEpoch(
-        **asdict(common), dealers=tuple(dealers), runs=runs, kept=kept, block=block, block_hash=block_hash, signatures=()
-    )
-    return Draft(epoch, blobs)
+    return common, blobs
 
 
 def approve(identity: Identity, cluster: ClusterId, draft: Draft) -> bytes:
@@ -72,7 +92,7 @@ def check_approval(cluster: ClusterId, draft: Draft, dealer: PeerId, signature: 
     verify_signature(signature, cluster, draft.epoch, by=dealer)
 
 
-def approved(draft: Draft, signatures: Sequence[bytes]) -> tuple[JointKeyEpoch, dict[Digest, bytes]]:
+def approved(draft: Draft, signatures: Sequence[bytes]) -> tuple[SignedEpoch, dict[Digest, bytes]]:
     """Returns the epoch and all blobs to save. ``signatures`` passed :func:`check_approval`, in the dealers' order."""
     assert len(signatures) == len(draft.epoch.dealers)
     epoch = replace(draft.epoch, signatures=tuple(signatures))

@@ -56,7 +56,7 @@ async def hold(
     """
     plan = plan.for_committee(len(committee.peers))
     check_empty(directory)
-    agreement = agree(committee, dealer, needed=1 if plan.mode == "designated" else plan.threshold + 1)
+    agreement = agree(committee, dealer, needed=min(plan.threshold + 1, len(committee.peers)))
     with progress.step(f"epoch {number}: keys generated, shares dealt, the secret destroyed"):
         result = await hold_ceremony(
             number,

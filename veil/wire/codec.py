@@ -89,10 +89,10 @@ def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) ->
         raise WireInvalid(f"{kind.__name__}: {error}") from error
 
 
-def decode_one_of(data: bytes, usual: type[M], other: type[M]) -> M:
-    """Returns an ``other`` if ``data`` begins with its tag, and else what :func:`decode` makes of it as a ``usual``."""
-    tag = canonical(other.__struct_config__.tag)
-    return decode(data, other if data.startswith(tag, 1) else usual)  # the head of an array of up to 23 items is one byte
+def decode_one_of(data: bytes, usual: type[M], *others: type[M]) -> M:
+    """Returns one of ``others`` if ``data`` begins with its tag, and else what :func:`decode` makes of it as a ``usual``."""
+    # The head of an array of up to 23 items is one byte.
+    return decode(data, next((one for one in others if data.startswith(canonical(one.__struct_config__.tag), 1)), usual))
 
 
 def fields_of(data: bytes, kind: type[ExtensibleMessage]) -> Fields:

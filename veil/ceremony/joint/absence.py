@@ -53,7 +53,7 @@ def absence(
     lines = [_line(attempt, names, step, dealer, standing) for dealer, standing in missing.items()]
     left, without = any(standing.left for standing in missing.values()), advice(attempt, step, listed(names, peers))
     awaited = {other for standing in missing.values() for other in standing.waits_for} - {me, *missing}
-    if step.kind in _KNOWN and (suspects := [attempt.peers[other] for other in attempt.dealers if other in awaited]):
+    if _is_escape(attempt, step) and (suspects := [attempt.peers[other] for other in attempt.dealers if other in awaited]):
         without += (
             f". Leave out {listed(names, suspects)} too: a cheat can also keep an honest dealer waiting here until it gives up, "
             "and nothing proves who has stopped whom"
@@ -74,7 +74,7 @@ async def record_stop(files: CeremonyFiles, transcript: DealerTranscript, posts:
     They are those that this dealer misses, and those that these wait for. If it misses none, it has stopped its own checks.
     """
     attempt, step = transcript.attempt, transcript.last
-    if step is None or step.kind not in _KNOWN:
+    if step is None or not _is_escape(attempt, step):
         return []
     missing = transcript.lacking(step)
     suspects = set(missing or attempt.dealers)
@@ -94,7 +94,7 @@ def advice(attempt: CeremonyAttempt, step: CeremonyStep, missing: str) -> str:
             "This dealer has signed the epoch, which the others may publish, and has its seed of these keys until it gives up. "
             "Begin a new ceremony only if no dealer has the epoch"
         )
-    if step.kind not in _KNOWN:
+    if not _is_escape(attempt, step):
         return "Then begin a new ceremony"
     return (
         f"Then go on without {missing}, which this node refuses from then on: a cheat stops at exactly this point, and each new "
@@ -102,9 +102,14 @@ def advice(attempt: CeremonyAttempt, step: CeremonyStep, missing: str) -> str:
     )
 
 
+def _is_escape(attempt: CeremonyAttempt, step: CeremonyStep) -> bool:
+    """True if stopping in ``step`` can win a cheat another chance. Among twins it has none in any attempt."""
+    return step.kind in _KNOWN and not attempt.terms.has_twins
+
+
 def _line(attempt: CeremonyAttempt, names: DealerNames, step: CeremonyStep, dealer: int, standing: DealerStanding) -> str:
     line = names[attempt.peers[dealer]]
-    if step.kind in _KNOWN:
+    if _is_escape(attempt, step):
         line += f" has {'left the ceremony' if standing.left else 'stopped'} {_KNOWN[step.kind]}, without posting"
     else:
         line += " has left the ceremony without posting" if standing.left else " has not posted"

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from veil.ceremony.joint.limits import HEADER_MAX_BYTES
+from veil.ceremony.joint.pairs import common_secret, pairing_key, pairs_of, twins_of
 from veil.errors import Untrusted
 from veil.types import ClusterId, Digest, PeerId
 from veil.wire.codec import canonical, digest, sha256
@@ -56,6 +57,17 @@ class CeremonyAttempt:
     def dealers(self) -> range:
         return range(len(self.hellos))
 
+    def players_of(self, dealer: int) -> tuple[int, ...]:
+        """Returns the players of a run for which a dealer's headers speak: itself, or its two pairs."""
+        return pairs_of(dealer) if self.terms.has_twins else (dealer,)
+
+    def players_seeds(self, dealer: int, seed: bytes) -> dict[int, bytes]:
+        """Returns the seed of each of these players, given the dealer's own."""
+        if not self.terms.has_twins:
+            return {dealer: seed}
+        keys = {pair: self.hellos[twin].seeds[0] for pair in pairs_of(dealer) for twin in twins_of(pair) if twin != dealer}
+        return {pair: _hashed("pair", self.name, pair, common_secret(seed, key)) for pair, key in keys.items()}
+
     def context(self, run: int) -> Digest:
         """Returns the name of a run. It covers all commitments, so no dealer can choose it after its seed."""
         return _hashed("run", self.name, run)
@@ -74,7 +86,9 @@ class CeremonyAttempt:
 
     def is_seed(self, dealer: int, run: int, seed: bytes) -> bool:
         """True if the dealer committed to ``seed`` for that run."""
-        return len(seed) == SEED_BYTES and _hashed("seed", self.peers[dealer], run, seed) == self.hellos[dealer].seeds[run]
+        return (
+            len(seed) == SEED_BYTES and _commitment(self.terms, self.peers[dealer], run, seed) == self.hellos[dealer].seeds[run]
+        )
 
     def is_coin(self, dealer: int, coin: bytes) -> bool:
         """True if the dealer committed to ``coin``."""
@@ -94,7 +108,7 @@ def hello_of(peer: PeerId, secrets: DealerSeeds) -> DealerHello:
     """Returns a dealer's hello. Commitments name their dealer, so that no other can copy and later open them."""
     return DealerHello(
         terms=secrets.terms,
-        seeds=tuple(_hashed("seed", peer, run, seed) for run, seed in enumerate(secrets.seeds)),
+        seeds=tuple(_commitment(secrets.terms, peer, run, seed) for run, seed in enumerate(secrets.seeds)),
         coin=_hashed("coin", peer, secrets.coin),
     )
 
@@ -107,6 +121,11 @@ def digest_of_step(headers: Sequence[SignedHeader]) -> Digest:
 def digests_of(messages: Mapping[int, bytes], dealers: range) -> tuple[bytes, ...]:
     """Returns what a header says of a dealer's messages: a digest for each receiver, of no bytes where there is none."""
     return tuple(sha256(messages.get(receiver, b"")) for receiver in dealers)
+
+
+def _commitment(terms: CeremonyTerms, peer: PeerId, run: int, seed: bytes) -> bytes:
+    """A twin that copies another's key knows neither of its pairs' seeds, and fails in the first step."""
+    return pairing_key(seed) if terms.has_twins else _hashed("seed", peer, run, seed)
 
 
 def _hashed(purpose: str, *values: object) -> Digest:

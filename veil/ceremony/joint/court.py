@@ -5,6 +5,7 @@ comes to the same one, and a dealer accuses only after it has judged its own acc
 dealer that follows the protocol, even if all others made up the exhibits together.
 """
 
+from collections import ChainMap
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -15,8 +16,8 @@ from veil.ceremony.joint.mathematics import RunMathematics, RunPlayer
 from veil.ceremony.joint.steps import COIN, OPEN, SIGN, first_time_of, flaw_of, owed
 from veil.errors import Untrusted
 from veil.fhe.joint.run import MessageInvalid
-from veil.wire.codec import decode, sha256
-from veil.wire.dealers import JointKeyEpoch
+from veil.wire.codec import sha256
+from veil.wire.dealers import decode_signed_epoch
 from veil.wire.peers.joint_ceremony import CeremonyStep, Charge, DealerAccusation
 from veil.wire.signed import Signed
 
@@ -76,7 +77,7 @@ class CeremonyCourt:
                 return _changed(first, second)
             case "withheld", [*_, opening]:
                 return self._withheld(opening, headers)
-            case "refused", [header]:
+            case "refused", [header] if not self.attempt.terms.has_twins:  # a twin's digests are not by receiver
                 return self._refused(header, attachment)
             case "approval", [answer, approval]:
                 return self._approval(answer, approval, attachment)
@@ -113,7 +114,7 @@ class CeremonyCourt:
             return None
         try:
             signer = self.attempt.peers[approval.dealer]
-            check_approval(self.attempt.cluster, Draft(decode(draft, JointKeyEpoch), {}), signer, approval.says[0])
+            check_approval(self.attempt.cluster, Draft(decode_signed_epoch(draft), {}), signer, approval.says[0])
         except Untrusted:
             return Conviction(approval.dealer, "posted a signature that is not of the epoch which it had named")
         return None
@@ -127,7 +128,8 @@ class CeremonyCourt:
         seeds = self._seeds(run, headers)
         if seeds is None:
             return None
-        players = [await self.mathematics.player(self.attempt.context(run), dealer, seed) for dealer, seed in enumerate(seeds)]
+        played = ChainMap(*(self.attempt.players_seeds(dealer, seed) for dealer, seed in enumerate(seeds)))
+        players = [await self.mathematics.player(self.attempt.context(run), one, played[one]) for one in sorted(played)]
         parts, before = list[bytes](), None
         async with aclosing(self._statements(run, players, parts if to_the_answer else None)) as statements:
             async for step, due in statements:
@@ -135,7 +137,7 @@ class CeremonyCourt:
                 if signed is None or (before and any(header.follows != before for header in signed)):
                     return None
                 for header in signed:
-                    if header.says != due[header.dealer]:
+                    if header.says != tuple(said for one in self.attempt.players_of(header.dealer) for said in due[one]):
                         return Conviction(header.dealer, f"did not follow its seed in its {owed(step)}")
                 before = digest_of_step(signed)
         return await self._partial(run, players, parts, headers) if to_the_answer else None
@@ -143,7 +145,7 @@ class CeremonyCourt:
     async def _statements(
         self, run: int, players: Sequence[RunPlayer], parts: list[bytes] | None
     ) -> AsyncGenerator[tuple[CeremonyStep, list[tuple[bytes, ...]]], None]:
-        """Yields each step of a run with what each dealer has to say in it. Adds their parts to ``parts``, if that is given."""
+        """Yields each step of a run with what each player has to say in it. Adds their parts to ``parts``, if that is given."""
         for turn in range(self.mathematics.turns):
             due = [digests_of(player.send(turn), self.attempt.dealers) for player in players]
             yield CeremonyStep(kind="play", run=run, turn=turn), due
@@ -164,9 +166,10 @@ class CeremonyCourt:
         if answers is None:
             return None
         keys = await self.mathematics.keys(self.attempt.context(run), parts)
-        for answer, player in zip(answers, players, strict=True):
-            _, result, partial = answer.says
-            if result == sha256(keys.result) and partial != await player.partial(keys):
+        due = [await player.partial(keys) for player in players]
+        for answer in answers:
+            _, result, *partials = answer.says
+            if result == sha256(keys.result) and partials != [due[one] for one in self.attempt.players_of(answer.dealer)]:
                 return Conviction(answer.dealer, f"did not follow its seed in its {owed(answer.step)}")
         return None
 

@@ -1,32 +1,22 @@
-"""Takes one dealer through the steps of a ceremony, from the first run to the signed epoch.
+"""Takes one dealer through the steps of a ceremony with several runs, from the first to the signed epoch.
 
 This is cut-and-choose against covert adversaries (Aumann and Lindell 2007): the dealers make keys several times, a pick that none
-of them can foresee keeps one run, and all others are opened and played again. The steps are written once, as if nothing ever
-stopped. After a restart they are taken again from the start: what the transcript has is not said anew, and costs no time.
+of them can foresee keeps one run, and all others are opened and played again. A finished run costs no time after a restart.
 """
 
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
 
-from veil.ceremony.approval import Draft, approve, approved, joint_draft
-from veil.ceremony.committee import Committee
-from veil.ceremony.joint.attempt import CeremonyAttempt, SignedHeader
-from veil.ceremony.joint.court import CeremonyCourt
-from veil.ceremony.joint.failures import GIVE_UP, CeremonyEnded, DealersMissing
-from veil.ceremony.joint.files import CeremonyFiles
-from veil.ceremony.joint.lockstep import Lockstep
-from veil.ceremony.joint.mathematics import RunMathematics, RunPlayer
-from veil.ceremony.joint.outcome import stage
-from veil.ceremony.joint.ports import DealerSite
+from veil.ceremony.approval import Draft, joint_draft
+from veil.ceremony.joint.bound import BoundDealer
+from veil.ceremony.joint.failures import GIVE_UP, DealersMissing
+from veil.ceremony.joint.mathematics import RunPlayer
 from veil.ceremony.joint.posts import AttemptPosts
-from veil.ceremony.joint.steps import CHECKED, COIN, DONE, HASH, HEAD, HEAD_BYTES, OPEN, SIGN
-from veil.ceremony.joint.terms import DealerNames, listed
-from veil.ceremony.joint.transcript import DealerTranscript
+from veil.ceremony.joint.steps import CHECKED, COIN, DONE, HASH, HEAD, HEAD_BYTES, OPEN
 from veil.errors import DeadlineExceeded, Unavailable
 from veil.fhe.joint.run import MessageInvalid
-from veil.wire.codec import encode, sha256
-from veil.wire.peers.joint_ceremony import CeremonyStep, DealerSeeds, StepKind
+from veil.wire.codec import sha256
+from veil.wire.peers.joint_ceremony import CeremonyStep, StepKind
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,23 +28,10 @@ class RunPick:
     block_hash: bytes
 
 
-@dataclass(frozen=True, kw_only=True, repr=False)
-class JointDealer:
-    """Plays a dealer that is bound to an attempt."""
-
-    site: DealerSite
-    files: CeremonyFiles
-    secrets: DealerSeeds
-    transcript: DealerTranscript
-    mathematics: RunMathematics
-    committee: Committee
-    names: DealerNames
+class JointDealer(BoundDealer):
+    """Plays one dealer in each of several runs."""
 
     async def deal(self) -> None:
-        """Returns when every dealer has the signed epoch; this one's is in ``files.epoch``.
-
-        Raises CheatProven, CeremonyEnded, DealersMissing, DealerLeft.
-        """
         runs, progress = self._attempt.terms.runs, self.site.progress
         for run in range(runs):
             with progress.step(f"run {run + 1} of {runs} played"):
@@ -69,8 +46,7 @@ class JointDealer:
             if draft is None:
                 with progress.step("the known answer is wrong: the kept run opened and checked"):
                     raise await self._inquest(pick.kept)
-            with progress.step("the epoch signed by all dealers"):
-                await self._sign(pick.kept, draft)
+            await self._sign(pick.kept, draft)
         await self._lockstep.announce(DONE)
 
     async def _commit_to_run(self, run: int) -> None:
@@ -176,46 +152,3 @@ class JointDealer:
         answers = await self._lockstep.announce(CeremonyStep(kind="answer", run=pick.kept), *question, await player.partial(keys))
         agreed = all(answer.says[:2] == question for answer in answers)
         return draft if agreed and self.mathematics.is_right(keys, [answer.says[2] for answer in answers]) else None
-
-    async def _inquest(self, kept: int) -> CeremonyEnded:
-        """Opens the kept run, whose keys are thrown away. Raises CheatProven, or returns what is known without a proof."""
-        assert self.transcript.said(SIGN) is None, "the seed of keys that this dealer has signed is never opened"
-        seeds = await self._lockstep.announce(CeremonyStep(kind="reopen", run=kept), self.secrets.seeds[kept])
-        answers = self.transcript.whole(CeremonyStep(kind="answer", run=kept))
-        await self._court.examine("deviation", [*self.transcript.of_run(kept), *seeds])
-        await self._court.examine("partial", [*self.transcript.of_run(kept), *seeds, *answers])
-        if others := [answer for answer in answers if answer.says[:2] != answers[self.transcript.me].says[:2]]:
-            return self._ended(
-                f"{self._listed(others)} computed another epoch or another known answer from the same keys than this dealer",
-                others,
-                hint="the keys are thrown away. Compare what `veil key classes` prints there and here, and begin a new ceremony",
-            )
-        return self._ended(
-            "all dealers followed their seeds, and still the keys gave a wrong answer",
-            [],
-            hint="the keys are thrown away. Begin a new ceremony; if it happens again, report a defect of Veil",
-        )
-
-    async def _sign(self, kept: int, draft: Draft) -> None:
-        approvals = await self._lockstep.announce(SIGN, approve(self.site.identity, self.site.cluster, draft))
-        for pair in zip(self.transcript.whole(CeremonyStep(kind="answer", run=kept)), approvals, strict=True):
-            await self._court.examine("approval", pair, encode(draft.epoch))
-        stage(self.files, *approved(draft, [approval.says[0] for approval in approvals]))
-
-    @property
-    def _attempt(self) -> CeremonyAttempt:
-        return self.transcript.attempt
-
-    @cached_property
-    def _court(self) -> CeremonyCourt:
-        return CeremonyCourt(self._attempt, self.mathematics)
-
-    @cached_property
-    def _lockstep(self) -> Lockstep:
-        return Lockstep(self.site, self.transcript, self._court, self.names)
-
-    def _listed(self, headers: list[SignedHeader]) -> str:
-        return listed(self.names, (self._attempt.peers[header.dealer] for header in headers))
-
-    def _ended(self, message: str, headers: list[SignedHeader], *, hint: str) -> CeremonyEnded:
-        return CeremonyEnded(message, (self._attempt.peers[header.dealer] for header in headers), hint=hint)

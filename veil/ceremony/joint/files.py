@@ -29,7 +29,7 @@ from veil.errors import ConfigInvalid, Conflict, WireInvalid
 from veil.identity import peer_id_text
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import M, Message, decode, encode
-from veil.wire.peers.joint_ceremony import AgreedHellos, CheatEvidence, DealerSeeds, StepRecord
+from veil.wire.peers.joint_ceremony import AgreedHellos, CeremonyTerms, CheatEvidence, DealerSeeds, StepRecord
 
 
 class CeremonyFiles:
@@ -142,9 +142,15 @@ class CeremonyFiles:
 
 def unfinished_epoch(directory: Path) -> Epoch | None:
     """Returns the number of the epoch whose ceremony the same command would go on with."""
+    terms = unfinished_terms(directory)
+    return Epoch(terms.epoch) if terms else None
+
+
+def unfinished_terms(directory: Path) -> CeremonyTerms | None:
+    """Returns the terms to which the dealer is bound."""
     files = CeremonyFiles(directory)
     seeds = files.seeds()
-    return Epoch(seeds.terms.epoch) if seeds and files.hellos() else None
+    return seeds.terms if seeds and files.hellos() else None
 
 
 def forget_abandoned(directory: Path, *, older_than_s: float) -> bool:

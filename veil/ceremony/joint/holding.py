@@ -8,7 +8,7 @@ from veil import __version__
 from veil.ceremony.committee import Committee, agree
 from veil.ceremony.dealing import Dealt
 from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.joint.files import unfinished_epoch
+from veil.ceremony.joint.files import unfinished_epoch, unfinished_terms
 from veil.ceremony.joint.lifecycle import DealerTask, give_up, own_files, prepare, run_attempt
 from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
 from veil.ceremony.joint.mathematics import JointMathematics
@@ -22,9 +22,10 @@ from veil.fhe.joint.epoch import decryptions_of
 from veil.fhe.keys.ceremony_plan import make_plan
 from veil.types import Epoch, PeerId, SystemRandom
 from veil.wire.codec import digest, sha256
+from veil.wire.dealers import TWIN_RUNS, allows_twins
 from veil.wire.peers.joint_ceremony import CeremonyTerms
 
-__all__ = ["JointRequest", "give_up", "hold_jointly", "unfinished_epoch"]
+__all__ = ["JointRequest", "give_up", "hold_jointly", "runs_of", "unfinished_epoch"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +37,26 @@ class JointRequest:
     epoch: Epoch
     dealers: Mapping[PeerId, str]
     """All dealers, this one included, with the names by which messages call them."""
-    runs: int = RUNS_DEFAULT
+    runs: int | None = None
+    """None asks for twins where they are allowed, and else for RUNS_DEFAULT (:func:`runs_of`)."""
+    all_read_twins: bool = True
+    """False while a node of the cluster may be too old for an epoch of twins (:mod:`veil.wire.compatibility`)."""
+
+
+def runs_of(request: JointRequest, directory: Path) -> int:
+    """Returns how many runs the dealer in ``directory`` plays: TWIN_RUNS for twins.
+
+    An unfinished ceremony stays what it is, whichever nodes have been updated or have joined since it began.
+    """
+    if request.runs is not None:
+        return request.runs
+    unfinished = unfinished_terms(directory)
+    is_wanted = unfinished.has_twins if unfinished else request.all_read_twins
+    return (
+        TWIN_RUNS
+        if is_wanted and allows_twins(request.dealers, request.committee.peers, request.plan.threshold)
+        else RUNS_DEFAULT
+    )
 
 
 async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Reachable, out: Path) -> Dealt:
@@ -50,7 +70,7 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
     plan = request.plan.for_committee(len(committee.peers))
     asked = make_plan(request.epoch, len(committee.peers), plan.threshold, plan.circuits, plan.parameters)
     decryptions_of(asked, dealers)
-    agreement = agree(committee, reachable, needed=1 if plan.mode == "designated" else plan.threshold + 1)
+    agreement = agree(committee, reachable, needed=min(plan.threshold + 1, len(committee.peers)))
     sealing_keys = committee.sealing_keys(request.epoch)
     with own_files(site) as files:
         await prepare(site, files, request.dealers)
@@ -60,7 +80,7 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
             version=__version__,
             epoch=request.epoch,
             dealers=tuple(sorted(request.dealers)),
-            runs=request.runs,
+            runs=runs_of(request, site.directory),
             mode=plan.mode,
             parameters=plan.parameters,
             threshold=plan.threshold,
@@ -83,10 +103,10 @@ def _check(request: JointRequest, site: DealerSite) -> None:
             f"a joint ceremony has DEALERS_MIN={DEALERS_MIN} to DEALERS_MAX={DEALERS_MAX} dealers, not {len(request.dealers)}",
             hint="give --dealer once for each, this node included",
         )
-    if not RUNS_MIN <= request.runs <= RUNS_MAX:
+    if request.runs is not None and not RUNS_MIN <= request.runs <= RUNS_MAX:
         raise LimitExceeded(
             f"a joint ceremony has RUNS_MIN={RUNS_MIN} to RUNS_MAX={RUNS_MAX} runs, not {request.runs}",
-            hint=f"leave out --runs for {RUNS_DEFAULT}: a cheat then goes unnoticed once in {RUNS_DEFAULT} times",
+            hint=f"leave out --runs: a cheat then goes unnoticed at most once in {RUNS_DEFAULT} times",
         )
     if site.identity.peer_id not in request.dealers:
         raise ConfigInvalid(

@@ -29,6 +29,7 @@ from veil.ceremony.joint.ports import DealerSite
 from veil.ceremony.joint.posts import AttemptPosts, drop_payloads
 from veil.ceremony.joint.terms import DealerNames, differences, listed
 from veil.ceremony.joint.transcript import DealerTranscript
+from veil.ceremony.joint.twins import TwinDealer
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.types import Epoch, PeerId, Random
 from veil.wire.codec import digest
@@ -97,7 +98,7 @@ async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, 
     secrets = _secrets(files, task, random)
     transcript = _transcript(site, files) or await _meet(site, files, secrets, task.names)
     await greet(site, transcript.attempt)
-    dealer = JointDealer(
+    dealer = (TwinDealer if task.terms.has_twins else JointDealer)(
         site=site,
         files=files,
         secrets=secrets,

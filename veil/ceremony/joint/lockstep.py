@@ -27,6 +27,14 @@ from veil.wire.peers.joint_ceremony import CeremonyStep, DealerAccusation
 from veil.wire.signed import Signed
 
 
+@dataclass(frozen=True, slots=True)
+class DuePayload:
+    """Describes a payload whose sender has signed ``digest``."""
+
+    size_bytes: int
+    digest: bytes
+
+
 @dataclass(slots=True)
 class _Wanted:
     """Holds what a dealer waits for in a step: all headers, and a payload of so many bytes from some senders."""
@@ -35,6 +43,8 @@ class _Wanted:
     sizes: Mapping[int, int] = field(default_factory=dict)
     receiver: int | None = None
     """This dealer, or None where all get the same payload."""
+    digests: Mapping[int, bytes] = field(default_factory=dict)
+    """By sender. Without one here, the sender's header has the digest at the receiver's place."""
     payloads: dict[int, bytes] = field(default_factory=dict)
 
 
@@ -74,6 +84,18 @@ class Lockstep:
         await self._posts.put_payload(step, None, payload)
         payloads = await self._gather(_Wanted(step, dict.fromkeys(self._others, len(payload))))
         return [payloads.get(dealer, payload) for dealer in self._attempt.dealers]
+
+    async def offer(self, step: CeremonyStep, says: tuple[bytes, ...], messages: Mapping[int, bytes]) -> list[SignedHeader]:
+        """Posts messages by receiver, and returns all headers. The caller compares them before it calls :meth:`collect`."""
+        self._sign(step, says)
+        for receiver, message in messages.items():
+            await self._posts.put_payload(step, receiver, message)
+        return await self.announce(step, *says)
+
+    async def collect(self, step: CeremonyStep, due: Mapping[int, DuePayload]) -> dict[int, bytes]:
+        """Returns the messages that the senders in ``due`` offer this dealer."""
+        sizes = {sender: one.size_bytes for sender, one in due.items()}
+        return await self._gather(_Wanted(step, sizes, self._transcript.me, {sender: one.digest for sender, one in due.items()}))
 
     async def watch(self, step: CeremonyStep, ask: Callable[[], Awaitable[None]], found: Callable[[], bool]) -> None:
         """Repeats ``ask`` after ``step`` until it has ``found`` something or the time is over, and listens to the others."""
@@ -185,7 +207,8 @@ class Lockstep:
         payload = await self._posts.payload(dealer, wanted.step, wanted.receiver, wanted.sizes[dealer])
         if payload is None:
             return
-        if len(payload) != wanted.sizes[dealer] or sha256(payload) != header.says[wanted.receiver or 0]:
+        digest = wanted.digests.get(dealer) or header.says[wanted.receiver or 0]
+        if len(payload) != wanted.sizes[dealer] or sha256(payload) != digest:
             raise _Unfit("a message of another size than is due, or with another digest than it has signed")
         wanted.payloads[dealer] = payload
 

@@ -10,6 +10,7 @@ from functools import partial
 from veil.ceremony.joint.attempt import CeremonyAttempt
 from veil.ceremony.joint.failures import DealersMissing, TermsDiffer
 from veil.ceremony.joint.limits import GREETING_MAX_BYTES, QUIET_S
+from veil.ceremony.joint.pairs import is_pairing_key
 from veil.ceremony.joint.polling import polling
 from veil.ceremony.joint.ports import DealerSite
 from veil.ceremony.joint.terms import DealerNames, differences, listed
@@ -39,6 +40,8 @@ async def greeting_of(site: DealerSite, peer: PeerId) -> DealerGreeting | None:
     greeting = open_signed(decode(data, Signed), site.cluster, DealerGreeting, by=peer)
     if len(greeting.hello.seeds) != greeting.hello.terms.runs:
         raise WireInvalid("a hello commits to one seed for each run")
+    if greeting.hello.terms.has_twins and not is_pairing_key(greeting.hello.seeds[0]):
+        raise WireInvalid("a twin's hello has a key that gives no secret")
     return greeting
 
 

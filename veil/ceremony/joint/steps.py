@@ -49,16 +49,16 @@ def first_time_of(step: CeremonyStep) -> CeremonyStep | None:
 def flaw_of(attempt: CeremonyAttempt, header: SignedHeader) -> str:
     """Returns why no honest dealer signs this header, whatever it has received; or nothing."""
     says, dealer, runs = header.says, header.dealer, attempt.terms.runs
-    sizes = [len(said) for said in says]
+    sizes, players = [len(said) for said in says], len(attempt.players_of(dealer))
     match header.step.kind:
         case "play" | "again":
-            well_formed = sizes == [DIGEST_BYTES for _ in attempt.dealers]
+            well_formed = sizes == [DIGEST_BYTES for _ in attempt.dealers] * players
         case "digest" | "part" | "hash":
-            well_formed = sizes == [DIGEST_BYTES]
+            well_formed = sizes == [DIGEST_BYTES] * players
         case "head":
             well_formed = sizes == [HEAD_BYTES]
         case "answer":
-            well_formed = len(says) == 3 and sizes[:2] == [DIGEST_BYTES, DIGEST_BYTES]
+            well_formed = len(says) == 2 + players and sizes[:2] == [DIGEST_BYTES, DIGEST_BYTES]
         case "sign":
             well_formed = sizes == [SIGNATURE_BYTES]
         case "checked" | "done":

@@ -25,13 +25,16 @@ def _differences(theirs: CeremonyTerms, ours: CeremonyTerms, names: DealerNames)
     for what, there, here in (
         ("Veil", theirs.version, ours.version),
         ("epoch", theirs.epoch, ours.epoch),
-        ("--runs", theirs.runs, ours.runs),
         ("the mode", theirs.mode, ours.mode),
         ("the parameter set", theirs.parameters, ours.parameters),
         ("a threshold of", theirs.threshold, ours.threshold),
     ):
         if there != here:
             yield f"{what} {there}, not {here}"
+    if theirs.has_twins != ours.has_twins:
+        yield ", not ".join("twins" if terms.has_twins else f"--runs {terms.runs}" for terms in (theirs, ours))
+    elif theirs.runs != ours.runs:
+        yield f"--runs {theirs.runs}, not {ours.runs}"
     if theirs.dealers != ours.dealers:
         yield f"the dealers {listed(names, theirs.dealers)}, not {listed(names, ours.dealers)}"
     if theirs.committee != ours.committee:

@@ -8,12 +8,12 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.dealers import DEALERS_MAX, DEALERS_MIN
+from veil.wire.dealers import DEALERS_MAX, DEALERS_MIN, TWIN_RUNS
 from veil.wire.scalars import Bytes32, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 RUNS_MIN = 2
-"""With one run nothing would be checked."""
+"""With one run nothing is opened, so only twins play a single one."""
 
 RUNS_MAX = 64
 """Time grows with the runs, and a cheat's chance only falls as their inverse: so many take hours."""
@@ -38,7 +38,7 @@ class CeremonyTerms(Message, frozen=True, tag="veil/ceremony-terms.1"):
     """Veil's version. A dealer whose release computes a run differently would look like a cheat."""
     epoch: UInt
     dealers: Annotated[tuple[Bytes32, ...], Meta(min_length=DEALERS_MIN, max_length=DEALERS_MAX)]
-    runs: Annotated[int, Meta(ge=RUNS_MIN, le=RUNS_MAX)]
+    runs: Annotated[int, Meta(ge=TWIN_RUNS, le=RUNS_MAX)]
     mode: Literal["threshold", "designated"]
     parameters: Literal["plain", "flooded"]
     threshold: UInt
@@ -49,6 +49,11 @@ class CeremonyTerms(Message, frozen=True, tag="veil/ceremony-terms.1"):
     determinism_class: Bytes32
     circuits: Annotated[tuple[tuple[Word, Bytes32], ...], Meta(max_length=120)]
     """The name of each circuit, and the digest of the specification of its keys."""
+
+    @property
+    def has_twins(self) -> bool:
+        """True if the dealers play in pairs."""
+        return self.runs == TWIN_RUNS
 
 
 class DealerHello(Message, frozen=True, tag="veil/dealer-hello.1"):
