@@ -57,7 +57,7 @@ async def all_succeed(terminals: Sequence[Terminal]) -> list[str]:
     return await asyncio.gather(*(one.ends_with(0) for one in terminals))
 
 
-async def put_together(dealers: Sequence[Operator], *, runs: int) -> None:
+async def put_together(dealers: Sequence[Operator]) -> None:
     """The first dealer gets every member's class file, and sends the committee file to the other dealers."""
     first, *others = dealers
     for one in others:
@@ -67,4 +67,4 @@ async def put_together(dealers: Sequence[Operator], *, runs: int) -> None:
     for one in others:
         shutil.copy(first.home / "committee.yaml", one.home)
     for one in dealers:
-        one.knows(RUNS=str(runs), **{f"DEALER_{number}": dealer.name for number, dealer in enumerate(dealers, 1)})
+        one.knows(**{f"DEALER_{number}": dealer.name for number, dealer in enumerate(dealers, 1)})

@@ -19,7 +19,7 @@ from tests.storms.cluster import machines
 from veil.ceremony.post.shelf import PostShelf
 
 RUNS = 2
-"""The fewest of which one is checked. ``timed_ceremony.py`` holds a ceremony with as many as the page advises."""
+"""The fewest of which one is checked. The first epoch is made in so many runs, and the second by twins."""
 
 DELAY_S = 30 * 24 * 3600
 """Longer than a new registry's timelock and its unbonding period."""
@@ -86,7 +86,7 @@ class Story(Organisations):
     async def dealing_jointly(self) -> None:
         """One dealer's command is killed in the second run, and another's is interrupted. Both type the same again."""
         a, b, c, _ = self.operators
-        at_a, at_b, at_c = (Terminal.following(one, "3. Hold it", "-o", "json") for one in (a, b, c))
+        at_a, at_b, at_c = (Terminal.following(one, "3. Hold it", f"--runs={RUNS}", "-o", "json") for one in (a, b, c))
         await at_b.until_it_shows(f"run 1 of {RUNS}")
         await self.until_it_posts(b)
         at_b.send(signal.SIGKILL)
@@ -95,7 +95,7 @@ class Story(Organisations):
         await at_c.ends_with(130)
         assert "run the same command to resume" in at_c.shown
         self.say("one command is killed, and one is interrupted")
-        again = [Terminal.following(one, "3. Hold it", "-o", "json") for one in (b, c)]
+        again = [Terminal.following(one, "3. Hold it", f"--runs={RUNS}", "-o", "json") for one in (b, c)]
         digests = {json.loads(said)["digest"] for said in await all_succeed([at_a, *again])}
         assert digests == {(one.home / "epoch-1" / "key-epoch").read_text().strip() for one in (a, b, c)}
         assert len(digests) == 1
@@ -126,6 +126,7 @@ class Story(Organisations):
         await a.follow(CEREMONY, "Make the next epoch", only=1)
         prepared = re.compile(r"^2 +Prepared +1/1 +3 ", re.M)
         await self.until(lambda: a.follow(CEREMONY, "Wait until"), prepared.search, "the next keys are prepared")
+        assert "as twins" in json.loads((await a.types("veil key show 2 -o json")).out)["trust"]
         await a.follow(CEREMONY, "Activate it")
 
     async def dying(self) -> None:
@@ -160,7 +161,7 @@ class Story(Organisations):
         for file in members[0].home.glob("*.class"):
             file.unlink()
         await asyncio.gather(*(one.follow(CEREMONY, "2. Collect", timeout_s=600) for one in members))
-        await put_together(members, runs=RUNS)
+        await put_together(members)
         self.say("the members' classes are there")
 
     async def runs_on(self, *where: Operator) -> None:

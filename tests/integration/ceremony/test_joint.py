@@ -1,4 +1,4 @@
-"""Two dealers hold a joint ceremony with the real mathematics and evaluator. Only their posts are in memory."""
+"""Dealers hold a joint ceremony with the real mathematics and evaluator. Only their posts are in memory."""
 
 import asyncio
 from pathlib import Path
@@ -7,7 +7,15 @@ from typing import Any
 import pytest
 from nacl.public import PrivateKey, SealedBox
 
-from tests.unit.ceremony.joint.world import CLUSTER, IDENTITIES, DealersTable, assert_forgotten, assert_names
+from tests.unit.ceremony.joint.world import (
+    ACTING,
+    CLUSTER,
+    IDENTITIES,
+    DealersTable,
+    SeatedDealer,
+    assert_forgotten,
+    assert_names,
+)
 from veil.ceremony.committee import Committee
 from veil.ceremony.dealing import Dealt
 from veil.ceremony.epoch_files import load_epoch
@@ -22,10 +30,11 @@ from veil.fhe.decryption.keyshare import from_pieces
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation.probe import Reachable
 from veil.fhe.joint.epoch import known_answer
+from veil.fhe.joint.run import DealerRun
 from veil.fhe.keys.known_answer import right_bits
 from veil.types import Digest, Epoch, Secret
 from veil.wire.codec import decode
-from veil.wire.dealers import ShareBoxes, check_dealers
+from veil.wire.dealers import ShareBoxes, TwinKeyEpoch, check_dealers
 from veil.wire.nodes import SealingReport
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(900)]
@@ -43,21 +52,27 @@ COMMITTEE = Committee(
 )
 
 
-async def hold(table: DealersTable) -> list[Any]:
+async def hold(table: DealersTable, *, runs: int | None = 2, members: int = 3) -> list[Any]:
     plan = KeyPlan(threshold=2, parameters="plain", candidates=(2,))
     names = {dealer.peer: dealer.name for dealer in table.dealers}
-    request = JointRequest(plan=plan, committee=COMMITTEE, epoch=Epoch(1), dealers=names, runs=2)
+    request = JointRequest(plan=plan, committee=Committee(COMMITTEE.reports[:members]), epoch=Epoch(1), dealers=names, runs=runs)
     for dealer in table.dealers:
         dealer.patience_s = 600
-    commands = (hold_jointly(request, dealer.site, reachable=REACHABLE, out=dealer.out) for dealer in table.dealers)
-    return list(await asyncio.gather(*commands, return_exceptions=True))
+
+    async def command(dealer: SeatedDealer) -> Dealt:
+        ACTING.set(dealer)
+        return await hold_jointly(request, dealer.site, reachable=REACHABLE, out=dealer.out)
+
+    return list(await asyncio.gather(*map(command, table.dealers), return_exceptions=True))
 
 
-async def test_two_members_decrypt_under_a_key_that_two_dealers_made(tmp_path: Path) -> None:
-    table = DealersTable(tmp_path, 2)
-    dealt, other = await hold(table)
+@pytest.mark.parametrize(("members", "runs"), [(2, 2), (3, None)], ids=["2 of 2 in runs", "2 of 3 as twins"])
+async def test_two_members_decrypt_under_a_key_that_they_made(tmp_path: Path, members: int, runs: int | None) -> None:
+    table, quorum = DealersTable(tmp_path, members), (1, members)
+    dealt, *others = await hold(table, runs=runs, members=members)
     assert isinstance(dealt, Dealt), dealt
-    assert other == dealt
+    assert all(other == dealt for other in others)
+    assert isinstance(dealt.epoch, TwinKeyEpoch) == (runs is None)
     table.assert_finished(dealt.epoch)
     epoch, store = load_epoch(table.dealers[0].out)
     check_dealers(CLUSTER, epoch)
@@ -65,13 +80,13 @@ async def test_two_members_decrypt_under_a_key_that_two_dealers_made(tmp_path: P
     material = material_of(epoch, {wanted: store.read(wanted) for wanted in material_digests(epoch)})
     known, result = await known_answer(material)
     partials = {}
-    for member in (1, 3):
+    for member in quorum:
         boxes = decode(store.read(Digest(epoch.shares[member - 1])), ShareBoxes).boxes
         pieces = [Secret(SealedBox(KEYS[member - 1]).decrypt(box)) for box in boxes]
-        share = from_pieces(PublicKey.from_bytes(material.public_key).name, member, 3, 2, pieces)
-        partials[member] = ThresholdDecryptor(share.to_secret()).partial(result, (1, 3))
+        share = from_pieces(PublicKey.from_bytes(material.public_key).name, member, members, 2, pieces)
+        partials[member] = ThresholdDecryptor(share.to_secret()).partial(result, quorum)
     assert material.classes == (known,)
-    assert ThresholdCombiner(material.public_key, 2).open(result, (1, 3), partials).bits == right_bits(material)
+    assert ThresholdCombiner(material.public_key, 2).open(result, quorum, partials).bits == right_bits(material)
 
 
 async def test_a_dealer_that_plays_with_other_seeds_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -91,3 +106,18 @@ async def test_a_dealer_that_plays_with_other_seeds_is_named(tmp_path: Path, mon
     assert_names(outcome, DealerCheated, bert, saying="did not follow its seed in its messages of turn 1")
     assert_forgotten(anna)
     assert not anna.out.exists()
+
+
+async def test_a_twin_that_changes_one_bit_of_a_members_box_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The known answer does not depend on the boxes."""
+    table = DealersTable(tmp_path)
+    cleo, honest = table.dealers[2], DealerRun.part
+
+    def part(self: DealerRun) -> bytes:
+        right = honest(self)
+        return right[:-1] + bytes([right[-1] ^ (ACTING.get() is cleo and self.dealer == 1)])
+
+    monkeypatch.setattr(DealerRun, "part", part)
+    cleo.confesses = False
+    for outcome in (await hold(table, runs=None))[:2]:
+        assert_names(outcome, DealerCheated, cleo, saying="did not follow its seed in its digest of its part")

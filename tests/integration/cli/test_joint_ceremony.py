@@ -13,10 +13,11 @@ import pytest
 from tests.doubles.mesh.network import FakeNetwork
 from tests.integration.cli.registry_place import Place
 from veil import child
+from veil.ceremony.joint import holding
 from veil.ceremony.joint.failures import DealerCheated
 from veil.chain.client import RegistryChain
 from veil.chain.transactions.signer import LocalSigner
-from veil.cli.registry import joint_ceremony, sealed_marks
+from veil.cli.registry import dealers, joint_ceremony, sealed_marks
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.node.peers.posts import MeshPosts
 from veil.store.projection import Projection
@@ -83,6 +84,13 @@ async def test_the_work_begins_only_when_nothing_is_left_to_refuse(
         request, site = work.call_args.args
         assert (request.epoch, request.runs, site.patience_s) == (1, 4, 120)
         assert set(request.dealers) == {parse_peer_id(place.peer), parse_peer_id(other)}
+
+        monkeypatch.setattr(holding, "allows_twins", lambda *_: True)
+        monkeypatch.setattr(dealers, "nodes_known_to", sealed_marks.nodes_known_to)
+        for version, said, runs in (("0.7.0", "cannot be twins", 16), ("0.8.0", "are twins", 1)):
+            statuses[0]["version"] = version
+            _, _, err = await place.veil(*start, "--dealer", place.peer, "--dir", str(place.home))
+            assert (said in err, holding.runs_of(work.call_args.args[0], site.directory)) == (True, runs), err
 
         statuses[1]["version"] = ""  # it is away
         monkeypatch.setattr(joint_ceremony, "unfinished_epoch", lambda _: 7)

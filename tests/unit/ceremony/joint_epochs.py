@@ -6,14 +6,14 @@ from dataclasses import replace
 from nacl.public import PublicKey, SealedBox
 
 from tests.unit.node.epochs.published import MATERIAL
-from veil.ceremony.approval import Draft, approve, approved, joint_draft
+from veil.ceremony.approval import Draft, approve, approved, joint_draft, twin_draft
 from veil.ceremony.committee import Committee
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.keyshare import KeyShare, unnamed
 from veil.fhe.encryption import vectors
 from veil.identity import Identity
 from veil.types import ClusterId, Digest, Epoch, PeerId
-from veil.wire.dealers import JointKeyEpoch
+from veil.wire.dealers import SignedEpoch
 from veil.wire.nodes import ClassReport
 
 CIRCUITS = (*MATERIAL.circuits, CircuitSpec("default", "top", 4, 2))
@@ -35,10 +35,9 @@ def drafted(
     committee: Sequence[PeerId], dealers: Sequence[Identity], boxes: Sequence[Sequence[bytes]] = (), *, number: int = 1
 ) -> Draft:
     """Without ``boxes`` no member can open its share."""
-    reports = tuple(ClassReport(peer=peer, parameters="plain", inputs=bytes(32), classes=(bytes(32),)) for peer in committee)
     return joint_draft(
         replace(MATERIAL, epoch=Epoch(number), circuits=CIRCUITS),
-        Committee(reports),
+        _seated(committee),
         boxes or [[b"box"] * len(dealers)] * len(committee),
         mode="threshold",
         dealers=[one.peer_id for one in dealers],
@@ -49,5 +48,14 @@ def drafted(
     )
 
 
-def signed(draft: Draft, dealers: Sequence[Identity], cluster: ClusterId) -> tuple[JointKeyEpoch, dict[Digest, bytes]]:
+def drafted_by_twins(committee: Sequence[PeerId]) -> Draft:
+    return twin_draft(replace(MATERIAL, threshold=2, circuits=CIRCUITS), _seated(committee), [[b"box"] * 3] * 3)
+
+
+def _seated(committee: Sequence[PeerId]) -> Committee:
+    reports = tuple(ClassReport(peer=peer, parameters="plain", inputs=bytes(32), classes=(bytes(32),)) for peer in committee)
+    return Committee(reports)
+
+
+def signed(draft: Draft, dealers: Sequence[Identity], cluster: ClusterId) -> tuple[SignedEpoch, dict[Digest, bytes]]:
     return approved(draft, [approve(one, cluster, draft) for one in dealers])

@@ -25,6 +25,11 @@ ONE_DEALER = (
     "forget the key. With --dealer, several organisations make a key that no machine ever has"
 )
 
+NO_SPARE_MEMBER = (
+    "all members are needed to decrypt: no decryption is checked, so one member can falsify a decision, and nothing is placed "
+    "while one is away. Rotate to 2 of 3 when a third organisation joins"
+)
+
 TIMEOUT = "30m"
 """The default of --timeout (:data:`veil.ceremony.joint.ports.PATIENCE_S`)."""
 
@@ -54,7 +59,8 @@ def _required(context: click.Context, option: click.Parameter, value: Path | Non
 @click.option(
     "--runs",
     type=click.IntRange(RUNS_MIN, RUNS_MAX),
-    help=f"with --dealer: how many keys are made, of which all but one are checked (default: {RUNS_DEFAULT})",
+    help=f"with --dealer: how many keys are made, of which all but one are checked "
+    f"(default: twins where they are possible, else {RUNS_DEFAULT})",
 )
 @click.option("--timeout", help=f"with --dealer: how long to wait for the other dealers at each step (default: {TIMEOUT})")
 @click.option(
@@ -63,7 +69,9 @@ def _required(context: click.Context, option: click.Parameter, value: Path | Non
     is_eager=True,
     help="end this node's unfinished joint ceremony for all dealers, and delete its secrets",
 )
-@click.option("--threshold", type=click.IntRange(1, 32), help="how many members decrypt: more than half, but not all")
+@click.option(
+    "--threshold", type=click.IntRange(1, 32), help="how many members decrypt: more than half, but not all, except 2 of 2"
+)
 @click.option("--epoch", type=click.IntRange(1), help="the epoch's number (default: the next one)")
 @click.option("--parameters", type=click.Choice(["plain", "flooded"]), help="the parameter set")
 @click.option("--mode", type=click.Choice(["threshold", "designated"]), help="designated: one node holds the whole key")
@@ -99,6 +107,9 @@ def ceremony(
     dealer's operator runs the same command while its node runs. After an interruption or a time-out, run it again to resume.
     The exit code is 2 if a dealer is missing, and 3 if one has cheated.
 
+    If the dealers are the three members of a committee of 2 of 3, they deal as twins: two of them compute every message, so one
+    run is enough and a single cheat has no chance. --runs turns that off.
+
     Without --dealer, this machine makes the keys alone and destroys the secret. All members trust it while the command runs:
     a program that can read its memory gets the key.
 
@@ -124,9 +135,7 @@ def ceremony(
     _check_evaluator()
     from veil.cli.registry.joint_ceremony import JointOptions, deal_jointly
 
-    options = JointOptions(
-        committee=committee, dealers=dealers, runs=runs or RUNS_DEFAULT, patience_s=patience_s, epoch=epoch, out=out
-    )
+    options = JointOptions(committee=committee, dealers=dealers, runs=runs, patience_s=patience_s, epoch=epoch, out=out)
     try:
         _show_dealt(*asyncio.run(deal_jointly(plan, options, directory)), output)
     except KeyboardInterrupt:
@@ -223,6 +232,8 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
             f"theft of those keys opens them. To avoid that, {how_to_get_keys(number)}; then hold the ceremony again",
             err=True,
         )
+    if dealt.epoch.mode == "threshold" and dealt.epoch.threshold == len(dealt.epoch.committee):
+        click.echo(f"warning: {NO_SPARE_MEMBER}", err=True)
     abstaining = [peer_id_text(peer) for peer in dealt.abstaining]
     fields = epoch_fields(dealt.epoch) | {
         "digest": dealt.digest.hex(),

@@ -16,9 +16,9 @@ def chosen_dealers(words: Sequence[str], members: Mapping[PeerId, NodeRow], own:
         row = _member(word, members)
         if row.peer in dealers:
             raise ConfigInvalid(f"--dealer names {row.name} twice", hint="name each dealer once")
-        if twin := next((one for one in dealers.values() if one.organisation == row.organisation), None):
+        if other := next((one for one in dealers.values() if one.organisation == row.organisation), None):
             raise ConfigInvalid(
-                f"the dealers {twin.name} and {row.name} belong to one organisation, {row.organisation}",
+                f"the dealers {other.name} and {row.name} belong to one organisation, {row.organisation}",
                 hint="name one node of each organisation: the dealers together know the whole key",
             )
         dealers[row.peer] = row

@@ -8,7 +8,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from veil.cli.registry import sealed_marks
+from veil.cli.registry.least_version import nodes_known_to
 from veil.types import PeerId
+from veil.wire import compatibility
 
 if TYPE_CHECKING:
     from veil.store.projection import Projection
@@ -21,9 +23,12 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
     """
-    from veil.wire import compatibility
-
     sealed_marks.check_all_run(compatibility.JOINT_EPOCHS, "an epoch of several dealers", directory, members, otherwise=otherwise)
+
+
+def too_old_for_twins(directory: Path, members: Mapping[PeerId, "NodeRow"]) -> list[str]:
+    """Names the members that cannot read an epoch of twins, or whose version is unknown. Raises NodeUnavailable."""
+    return sealed_marks.too_old(members, nodes_known_to(directory), compatibility.TWIN_EPOCHS.since)
 
 
 def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *, otherwise: str = "") -> None:
@@ -31,10 +36,13 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
 
     The hint ends with ``otherwise``. It never offers the weaker keys that older nodes could use.
     """
-    from veil.wire.dealers import check_dealers, dealers_of
+    from veil.wire.dealers import TwinKeyEpoch, check_dealers, dealers_of
 
     check_dealers(projection.cluster, epoch)
-    if dealers_of(epoch):
+    if isinstance(epoch, TwinKeyEpoch):
+        what = "an epoch of twin dealers"
+        sealed_marks.check_all_run(compatibility.TWIN_EPOCHS, what, directory, projection.members(), otherwise=otherwise)
+    elif dealers_of(epoch):
         check_all_read_joint(directory, projection.members(), otherwise=otherwise)
     elif epoch.seals_marks:
         sealed_marks.check_all_open_marks(directory, projection.members(), otherwise=otherwise)
@@ -55,8 +63,8 @@ def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) ->
             hint=hint,
         )
     organisations = [members[dealer].organisation for dealer in dealers]
-    if twins := [members[dealer].name for dealer in dealers if organisations.count(members[dealer].organisation) > 1]:
-        raise Untrusted(f"these dealers of epoch {epoch.epoch} share an organisation: {', '.join(twins)}", hint=hint)
+    if related := [members[dealer].name for dealer in dealers if organisations.count(members[dealer].organisation) > 1]:
+        raise Untrusted(f"these dealers of epoch {epoch.epoch} share an organisation: {', '.join(related)}", hint=hint)
 
 
 def doubted_trust(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) -> str:

@@ -5,14 +5,14 @@ The command imports this module only for a joint ceremony.
 
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
 from veil import child
 from veil.ceremony.committee import read_committee
 from veil.ceremony.dealing import Dealt, next_number
-from veil.ceremony.joint.holding import JointRequest, give_up, hold_jointly, unfinished_epoch
+from veil.ceremony.joint.holding import JointRequest, give_up, hold_jointly, runs_of, unfinished_epoch
 from veil.ceremony.joint.ports import PATIENCE_S, DealerSite
 from veil.ceremony.keyplan import KeyPlan
 from veil.ceremony.post.client import NodePost
@@ -24,7 +24,7 @@ from veil.chain.ports import Finality
 from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import registry_read
 from veil.cli.registry.dealer_names import chosen_dealers
-from veil.cli.registry.dealers import check_all_read_joint
+from veil.cli.registry.dealers import check_all_read_joint, too_old_for_twins
 from veil.cli.registry.sealed_marks import check_committee_has_circuits
 from veil.config import load_settings
 from veil.dev.steps import Steps
@@ -33,6 +33,7 @@ from veil.identity import Identity, peer_id_text
 from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Epoch, PeerId
+from veil.wire.dealers import TWIN_RUNS
 from veil.wire.policy import read_policy
 
 
@@ -42,7 +43,7 @@ class JointOptions:
 
     committee: Path
     dealers: Sequence[str]
-    runs: int
+    runs: int | None
     patience_s: float
     epoch: int | None
     out: Path | None
@@ -65,11 +66,15 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         )
         await post.check()
         await blocks.check()
-        _introduce(site, dealers, options.runs)
-        with site.progress.step("determinism class of this machine"):
-            reachable = await reachable_classes(plan.parameters)
         names = {peer: row.name for peer, row in dealers.items()}
         request = JointRequest(plan=plan, committee=committee, epoch=epoch, dealers=names, runs=options.runs)
+        begins_twins = unfinished is None and runs_of(request, site.directory) == TWIN_RUNS
+        if begins_twins and (older := too_old_for_twins(directory, members)):
+            site.progress.note(f"the dealers cannot be twins while these nodes run an older version: {', '.join(older)}")
+            request = replace(request, all_read_twins=False)
+        _introduce(site, dealers, runs_of(request, site.directory))
+        with site.progress.step("determinism class of this machine"):
+            reachable = await reachable_classes(plan.parameters)
         out = options.out or Path.cwd() / f"epoch-{epoch}"
         dealt = await hold_jointly(request, site, reachable=reachable, out=out)
         consent_as_dealer(dealt.epoch, projection, directory)
@@ -119,4 +124,7 @@ def _introduce(site: DealerSite, dealers: Mapping[PeerId, NodeRow], runs: int) -
     """Nodes choose their own names, so the operator also sees whose they are."""
     for peer, row in sorted(dealers.items()):
         site.progress.note(f"dealer {row.name}: {peer_id_text(peer)}, organisation {row.organisation}")
+    if runs == TWIN_RUNS:
+        site.progress.note("the dealers are twins: two of them compute every message, so a single cheat has no chance")
+        return
     site.progress.note(f"a dealer that cheats in one of the {runs} runs is caught with a probability of {1 - 1 / runs:.1%}")

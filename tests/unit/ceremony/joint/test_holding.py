@@ -1,4 +1,4 @@
-"""What a joint ceremony refuses before it posts anything."""
+"""What a joint ceremony refuses before it posts anything, and when its dealers are twins."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,16 +7,18 @@ from typing import Any
 import pytest
 
 from tests.unit.ceremony.joint.world import COMMITTEE, IDENTITIES, DealersTable
-from veil.ceremony.joint.holding import JointRequest, hold_jointly
-from veil.ceremony.joint.limits import RUNS_MAX
+from veil.ceremony.joint.holding import JointRequest, hold_jointly, runs_of
+from veil.ceremony.joint.limits import RUNS_DEFAULT, RUNS_MAX
 from veil.ceremony.keyplan import KeyPlan
 from veil.errors import InvalidInput
 from veil.fhe.evaluation.probe import Reachable
 from veil.types import Digest, Epoch
+from veil.wire.dealers import TWIN_RUNS
 
 PEERS = [identity.peer_id for identity in IDENTITIES]
 PLAN = KeyPlan(threshold=2, parameters="plain", candidates=(2,))
 CLASS = Digest(bytes(32))
+OF_MEMBERS = JointRequest(plan=PLAN, committee=COMMITTEE, epoch=Epoch(1), dealers=dict.fromkeys(PEERS[:3], "one"))
 
 
 @pytest.mark.parametrize(
@@ -39,3 +41,26 @@ async def test_an_impossible_request_is_refused(tmp_path: Path, change: dict[str
         await hold_jointly(replace(request, **change), anna.site, reachable=reachable, out=anna.out)
     assert not anna.posts
     assert not anna.site.directory.exists()
+
+
+@pytest.mark.parametrize(
+    ("change", "runs"),
+    [
+        ({}, TWIN_RUNS),
+        ({"runs": 4}, 4),
+        ({"all_read_twins": False}, RUNS_DEFAULT),
+        ({"dealers": dict.fromkeys(PEERS[:2], "one")}, RUNS_DEFAULT),
+        ({"dealers": dict.fromkeys(PEERS[1:4], "one")}, RUNS_DEFAULT),
+    ],
+)
+def test_dealers_are_twins_where_they_may(tmp_path: Path, change: dict[str, Any], runs: int) -> None:
+    assert runs_of(replace(OF_MEMBERS, **change), tmp_path) == runs
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize("runs", [TWIN_RUNS, RUNS_DEFAULT])
+async def test_an_unfinished_ceremony_stays_what_it_is(tmp_path: Path, runs: int) -> None:
+    table = DealersTable(tmp_path, runs=runs)
+    table.dealers[1].stops_at = lambda step: True
+    await table.run()
+    assert runs_of(replace(OF_MEMBERS, all_read_twins=runs != TWIN_RUNS), table.dealers[0].site.directory) == runs

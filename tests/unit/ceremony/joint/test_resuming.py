@@ -9,24 +9,19 @@ from pathlib import Path
 import pytest
 
 from tests.unit.ceremony.joint.toy import wrong_in
-from tests.unit.ceremony.joint.world import CommandKilled, DealersTable, SeatedDealer, assert_convicted, assert_names
+from tests.unit.ceremony.joint.world import (
+    DRAWING_WRITES,
+    DealersTable,
+    assert_convicted,
+    assert_names,
+    restarted,
+)
 from veil.ceremony.joint.failures import DealersMissing
 from veil.errors import ConfigInvalid, InternalError, StorageUnavailable
 
 pytestmark = pytest.mark.looptime
 
 SLICES = 4
-
-DRAWING_WRITES = 4
-"""The first writes make three directories and the file of seeds, which is not in its place before the last of them."""
-
-
-async def restarted(dealer: SeatedDealer, write: int) -> object:
-    """Kills the command at its ``write`` and runs it again. Returns None if it ends with fewer writes."""
-    dealer.killed_at_write = write
-    (outcome,) = await dealer.table.run(dealer)
-    dealer.behave()
-    return (await dealer.table.run(dealer))[0] if isinstance(outcome, CommandKilled) else None
 
 
 @pytest.mark.parametrize("first", range(SLICES))

@@ -35,6 +35,9 @@ COMMITTEE = Committee(
     tuple(ClassReport(peer=one.peer_id, parameters="plain", inputs=bytes(32), classes=(bytes(32),)) for one in IDENTITIES[:3])
 )
 
+DRAWING_WRITES = 4
+"""The first writes make three directories and the file of seeds, which is not in its place before the last of them."""
+
 ACTING: ContextVar["SeatedDealer"] = ContextVar("ACTING")
 """The dealer whose command the running task belongs to."""
 
@@ -247,6 +250,14 @@ class DealersTable:
         for dealer in self.dealers:
             assert_forgotten(dealer)
             assert all(len(headers) == 1 for headers in dealer.signed.values()), "two headers for one step"
+
+
+async def restarted(dealer: SeatedDealer, write: int) -> object:
+    """Kills the command at its ``write`` and runs it again. Returns None if it ends with fewer writes."""
+    dealer.killed_at_write = write
+    (outcome,) = await dealer.table.run(dealer)
+    dealer.behave()
+    return (await dealer.table.run(dealer))[0] if isinstance(outcome, CommandKilled) else None
 
 
 def notice_in(content: bytes) -> DealerNotice:
