@@ -82,7 +82,7 @@ class ShareBoxes(Message, frozen=True, tag="veil/share-boxes.1"):
 def allows_twins(dealers: Collection[bytes], committee: Collection[bytes], threshold: int) -> bool:
     """True if the dealers are the three members of a committee of which two decrypt.
 
-    Any two twins know the key. Here these two can decrypt anyway, so twins add no coalition, whoever owns the nodes.
+    Any two twins know the key. Here these two can decrypt anyway, so twins add no coalition, whatever the registry says.
     """
     is_committee = len(set(dealers)) == len(dealers) == TWIN_DEALERS and sorted(dealers) == sorted(committee)
     return is_committee and threshold == TWINS_TO_DECRYPT

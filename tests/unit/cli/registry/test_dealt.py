@@ -5,6 +5,7 @@ from pathlib import Path
 from unittest.mock import AsyncMock, patch
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.node.epochs.published import others, published
 from veil.ceremony.dealing import Dealt
@@ -17,8 +18,9 @@ COMMITTEE = others()
 EPOCH, _ = published(*COMMITTEE, number=4)
 
 
-def held(directory: Path, without_key: tuple[PeerId, ...], output: str) -> None:
-    result = (Dealt(EPOCH, digest(EPOCH), (), 1, without_key), directory)
+def held(directory: Path, without_key: tuple[PeerId, ...], output: str, *, spare: tuple[bytes, ...] = (bytes(32),)) -> None:
+    epoch = replace(EPOCH, committee=(*COMMITTEE, *spare))
+    result = (Dealt(epoch, digest(epoch), (), 1, without_key), directory)
     with patch("veil.cli.registry.ceremony._ceremony", AsyncMock(return_value=result)):
         assert run(["key", "ceremony", "--threshold", "2", "--committee", "file", "-o", output, "--dir", str(directory)]) == 0
 
@@ -36,3 +38,8 @@ def test_a_committee_with_all_its_keys_gets_no_warning(tmp_path: Path, capsys: p
     held(tmp_path, (), "json")
     out, err = capsys.readouterr()
     assert (json.loads(out)["withoutOneTimeKey"], err) == ([], "")
+
+
+def test_two_of_two_is_warned_of(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    held(tmp_path, (), "json", spare=())
+    assert "no decryption is checked" in capsys.readouterr().err
