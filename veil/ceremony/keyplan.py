@@ -20,6 +20,9 @@ DEFAULT_PARAMETERS: Parameters = "flooded"
 """``plain`` hides too little of a decryption for production."""
 DEFAULT_CANDIDATES = (4, 8, 16)
 
+UNCHECKED_MEMBERS = 2
+"""Only a committee of this size may need all its members: a third seat would give one of two organisations the key."""
+
 ENCODING = msgspec.structs.replace(default_encoding(), telemetry="pads", demands="pads")
 """Veil's own sizes. Candidates and demanders send differences under proven pads, unlike in earlier epochs."""
 
@@ -67,7 +70,7 @@ class KeyPlan:
                 hint="name one member and threshold 1, or use the mode threshold",
             )
         make_plan(1, members, self.threshold, self.circuits, self.parameters)
-        if self.mode == "threshold" and self.threshold == members:
+        if self.mode == "threshold" and self.threshold == members != UNCHECKED_MEMBERS:
             raise ConfigInvalid(
                 f"with a threshold of {self.threshold} in a committee of {members} there is no spare member: no decryption "
                 "could ever be checked, and one absent member stops placement",

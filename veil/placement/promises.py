@@ -1,12 +1,12 @@
 """Computes what Veil promises about a key epoch, each figure in one function: commands, console, members and pages ask here."""
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from veil.store.projection import Projection
 from veil.types import Address, PeerId
-from veil.wire.dealers import dealers_of
+from veil.wire.dealers import dealers_of, dealers_to_decrypt
 from veil.wire.nodes import KeyEpoch
 from veil.wire.policy import DECISIONS_PER_CANDIDATE, ClusterPolicy
 
@@ -28,13 +28,19 @@ def organisations_to_decrypt(epoch: KeyEpoch, organisation_of: OrganisationOf) -
 
     One dealer alone had all seeds. A node whose organisation is unknown may belong to any, so it counts for every coalition.
     """
-    seats = Counter(organisation_of(PeerId(peer)) for peer in epoch.committee)
-    held, by_shares = seats.pop(None, 0), 0
-    for _, count in seats.most_common():
-        if held < epoch.threshold:
-            held, by_shares = held + count, by_shares + 1
-    by_seeds = len(set(map(organisation_of, dealers_of(epoch))) - {None})
+    by_shares = _fewest_owners(map(PeerId, epoch.committee), epoch.threshold, organisation_of)
+    by_seeds = _fewest_owners(dealers_of(epoch), dealers_to_decrypt(epoch), organisation_of)
     return max(1, min(by_shares, by_seeds))
+
+
+def _fewest_owners(peers: Iterable[PeerId], needed: int, organisation_of: OrganisationOf) -> int:
+    """Returns the fewest organisations that have ``needed`` of ``peers``."""
+    nodes = Counter(map(organisation_of, peers))
+    held, owners = nodes.pop(None, 0), 0
+    for _, count in nodes.most_common():
+        if held < needed:
+            held, owners = held + count, owners + 1
+    return owners
 
 
 def candidate_limit(policy: ClusterPolicy, *, padded: bool) -> int | None:

@@ -64,3 +64,4 @@ OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circu
 ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
 SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
 TAKEOVERS = ReleaseFeature((0, 8, 0))
+TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs

@@ -74,7 +74,7 @@ def test_no_file_and_no_document(tmp_path: Path) -> None:
         (KeyPlan(threshold=2), 4, "two disjoint groups"),
         (KeyPlan(threshold=3), 6, "two disjoint groups"),
         (KeyPlan(threshold=4), 3, "threshold of 4"),
-        (KeyPlan(threshold=2), 2, "no decryption could ever be checked"),
+        (KeyPlan(threshold=3), 3, "no decryption could ever be checked"),
         (KeyPlan(threshold=1), 1, "no decryption could ever be checked"),
         (KeyPlan(threshold=2, members=3), 4, "the committee file names 4"),
         (KeyPlan(threshold=1, mode="designated"), 2, "one node holds the whole key"),
@@ -88,7 +88,7 @@ def test_an_impossible_committee_is_refused(plan: KeyPlan, members: int, words: 
 
 
 def test_possible_committees() -> None:
-    for members, threshold in ((3, 2), (4, 3), (5, 3), (20, 11)):
+    for members, threshold in ((2, 2), (3, 2), (4, 3), (5, 3), (20, 11)):
         assert KeyPlan(threshold=threshold).for_committee(members).members == members
     assert replace(KeyPlan(threshold=1), mode="designated").for_committee(1).members == 1
 

@@ -119,6 +119,7 @@ messages:
     veil/leaf-batch.1: "c170f79"
     veil/key-epoch.2: "c6ef1f5"
     veil/joint-key-epoch.1: "0.7.0"
+    veil/twin-key-epoch.1: "0.8.0"
     veil/share-boxes.1: "0.7.0"
     veil/circuit.2: "c6ef1f5"
     veil/image-list.1: "0d67503"
@@ -130,7 +131,7 @@ messages:
     veil/class-report.1: "9b26ef7"
     veil/class-report.2: "0.7.0"
   joint ceremonies:
-    veil/ceremony-terms.1: "0.7.0"
+    veil/ceremony-terms.1: "0.7.0" # since 0.8.0 also with one run, for twins; all dealers have one release
     veil/dealer-hello.1: "0.7.0"
     veil/dealer-greeting.1: "0.7.0"
     veil/ceremony-step.1: "0.7.0"
