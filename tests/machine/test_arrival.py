@@ -8,6 +8,7 @@ from tests.machine.programs import container, deployment, pid_of, pods
 def test_the_doctor_finds_no_fault_and_names_a_kernel_where_one_is_needed(joined: Member) -> None:
     checks = joined.doctor()
     assert [one for one in checks.values() if one["state"] not in ("ok", "warn")] == []
+    assert "apparmor" in checks, checks["containers"]
     assert (checks["apparmor"]["state"], checks["LimitsEnforced"]["state"]) == ("ok", "ok")
     if joined.guest.has_user_namespaces:
         assert checks["containers"]["state"] == "ok"

@@ -41,14 +41,18 @@ ANSWER_S = 10.0
 
 
 def findings(directory: Path) -> Iterator[CheckResult]:
-    """Yields the checks, or none if the settings are wrong, the runtime is away or no node has started: other checks say so."""
+    """Yields the checks; none if the settings are wrong, the socket is missing or no node has started: other checks say so."""
     try:
         settings = load_settings(directory)
         if settings.runtime != "containerd":
             return
         yield from starmap(_of_class, settings.runtimes)
         found = asyncio.run(remembered(settings.containerd_socket, settings.containerd_namespace))
-    except (ConfigInvalid, RuntimeUnavailable):
+    except ConfigInvalid:
+        return
+    except RuntimeUnavailable as error:
+        if settings.containerd_socket.exists():
+            yield CheckResult("containers", Level.WARN, f"not checked: {error.message}", "run this again when containerd answers")
         return
     if found is None:
         return

@@ -10,6 +10,7 @@ from veil.cli.diagnosis import container_checks
 from veil.cli.diagnosis.local_checks import _runtime
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings, write_settings
+from veil.errors import RuntimeUnavailable
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOCKET")]
@@ -60,6 +61,12 @@ def on_debian_12(directory: Path, monkeypatch: pytest.MonkeyPatch, trial: str, *
     monkeypatch.setattr("veil.runtime.containerd.isolation.apparmor.LOADED", directory / "profiles")
     write_settings(directory, NEEDED | values)
     return {one.check: one for one in container_checks.findings(directory)}
+
+
+def test_a_check_that_could_not_be_made_is_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(container_checks, "remembered", AsyncMock(side_effect=RuntimeUnavailable("no answer")))
+    write_settings(tmp_path, NEEDED | {"VEIL_CONTAINERD_SOCKET": str(tmp_path)})
+    assert [(one.level, one.said) for one in container_checks.findings(tmp_path)] == [(Level.WARN, "not checked: no answer")]
 
 
 @pytest.mark.parametrize(
