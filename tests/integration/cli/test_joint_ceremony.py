@@ -87,7 +87,9 @@ async def test_the_work_begins_only_when_nothing_is_left_to_refuse(
 
         monkeypatch.setattr(holding, "allows_twins", lambda *_: True)
         monkeypatch.setattr(dealers, "nodes_known_to", sealed_marks.nodes_known_to)
-        for version, said, runs in (("0.7.0", "cannot be twins", 16), ("0.8.0", "are twins", 1)):
+        cases = (("0.7.0", 7, "cannot be twins", 16), ("0.7.0", 8, "are twins", 1), ("0.8.0", 7, "are twins", 1))
+        for version, least, said, runs in cases:
+            monkeypatch.setattr(Projection, "policy", Mock(return_value=write_policy(ClusterPolicy(least_version=(0, least, 0)))))
             statuses[0]["version"] = version
             _, _, err = await place.veil(*start, "--dealer", place.peer, "--dir", str(place.home))
             assert (said in err, holding.runs_of(work.call_args.args[0], site.directory)) == (True, runs), err

@@ -26,9 +26,16 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
     sealed_marks.check_all_run(compatibility.JOINT_EPOCHS, "an epoch of several dealers", directory, members, otherwise=otherwise)
 
 
-def too_old_for_twins(directory: Path, members: Mapping[PeerId, "NodeRow"]) -> list[str]:
-    """Names the members that cannot read an epoch of twins, or whose version is unknown. Raises NodeUnavailable."""
-    return sealed_marks.too_old(members, nodes_known_to(directory), compatibility.TWIN_EPOCHS.since)
+def too_old_for_twins(directory: Path, projection: "Projection") -> list[str]:
+    """Names the members that cannot read an epoch of twins, or whose version is unknown. Raises NodeUnavailable.
+
+    None counts once the least version has twins: a cheat could report an old version to get the chance that runs leave it.
+    """
+    from veil.wire.policy import least_version_in
+
+    if compatibility.TWIN_EPOCHS.is_in(least_version_in(projection.policy())):
+        return []
+    return sealed_marks.too_old(projection.members(), nodes_known_to(directory), compatibility.TWIN_EPOCHS.since)
 
 
 def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *, otherwise: str = "") -> None:

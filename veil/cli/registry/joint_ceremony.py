@@ -69,7 +69,7 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         names = {peer: row.name for peer, row in dealers.items()}
         request = JointRequest(plan=plan, committee=committee, epoch=epoch, dealers=names, runs=options.runs)
         begins_twins = unfinished is None and runs_of(request, site.directory) == TWIN_RUNS
-        if begins_twins and (older := too_old_for_twins(directory, members)):
+        if begins_twins and (older := too_old_for_twins(directory, projection)):
             site.progress.note(f"the dealers cannot be twins while these nodes run an older version: {', '.join(older)}")
             request = replace(request, all_read_twins=False)
         _introduce(site, dealers, runs_of(request, site.directory))
