@@ -2,7 +2,7 @@
 
 import os
 
-from veil.fhe.circuits.spec import CircuitSpec, circuits_of
+from veil.fhe.circuits.spec import CircuitSpec, circuits_of, made_exact
 
 OF_TODAY = circuits_of(("default", "precise"), (4,))
 
@@ -16,9 +16,13 @@ JOINT = os.environ.get("SOAK_FHE_KEYS") == "joint"
 
 OF_FOUR = circuits_of(("default", "precise"), (4,), sealed=True) if JOINT else (*OF_TODAY, *RELEASED)
 
-SEALED = (
+TIED = (
     circuits_of(("default",), (*range(2, 9), 16, 32, 64), sealed=True)
     if SOAK
     else (*circuits_of(("default",), (4,), sealed=True), CircuitSpec("default", "top", 16, 3))
 )
+
+EXACT = tuple(spec for spec in map(made_exact, TIED) if spec.exact)
+
+SEALED = (*TIED, *EXACT)
 """An epoch that seals its marks has these, under keys of its own level of security."""

@@ -1,4 +1,4 @@
-"""The shape ``top`` on real ciphertexts, under an epoch's one key set: it is its reference, and its outputs are quiet.
+"""The shape ``top`` and the exact circuits on real ciphertexts: each is its reference, and its outputs are quiet.
 
 ``make soak-fhe`` adds every size up to 8, the sizes 32 and 64, and the parameter set ``flooded``.
 """
@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.timeout(600),
 ]
 
-TOPS = [spec for spec in SEALED if spec.shape == "top"]
+TOPS = [spec for spec in SEALED if spec.shape == "top" or spec.exact]
 SEED = seed_or(34)
 
 
@@ -54,6 +54,20 @@ async def test_it_is_its_reference(sealed_world, sealed_evaluator, spec: Circuit
         done = await sealed_evaluator.evaluate(spec.name, world.raw_demand(), [world.raw_telemetry(level) for level in levels])
         scores = [*map(clear.score, levels), INFEASIBLE_LEVEL][: spec.candidates]
         bits = world.open(done.result)
-        assert bits == clear.result_of(spec, scores, []), levels
+        assert bits in [clear.result_of(spec, scores, [], drawn) for drawn in range(2 * spec.candidates)], levels
         noise += noise_of(world.ceremony.shares, done.result, world.key.name, bits)
     assert np.abs(noise).max() < 8 * 2 ** flooding.output_noise_log2(world.ceremony.material.parameters, world.ceremony.dealers)
+
+
+@pytest.mark.parametrize("spec", [CircuitSpec("default", "choose", 4, exact=True), CircuitSpec("default", "top", 4, 2, True)])
+async def test_the_ciphertexts_break_a_tie_and_the_places_do_not(sealed_world, sealed_evaluator, spec: CircuitSpec) -> None:
+    """Forty equal results come once in 2^40 runs."""
+    world, seen = sealed_world, set()
+    for _ in range(40):
+        asked = spec.name, world.raw_demand(), [world.raw_telemetry(1) for _ in range(4)]
+        done = await sealed_evaluator.evaluate(*asked)
+        seen.add(tuple(world.open(done.result)))
+        if len(seen) > 1:
+            break
+    assert [sum(bits) for bits in seen] == [spec.marks] * 2
+    assert (await sealed_evaluator.evaluate(*asked)).result == done.result

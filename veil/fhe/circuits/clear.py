@@ -5,8 +5,8 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
-from veil.fhe.circuits import choose_clear, layout, pairs_clear, precise_clear, rank_clear, top_clear
-from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.circuits import choose_clear, exact_clear, layout, pairs_clear, precise_clear, rank_clear, top_clear
+from veil.fhe.circuits.spec import CircuitSpec, stages
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 
 Table = Sequence[int] | npt.NDArray[np.uint8]
@@ -17,15 +17,22 @@ def score(level: int) -> int:
     return min(level, INFEASIBLE_LEVEL)
 
 
-def reference(spec: CircuitSpec, tables: Sequence[Table | None], slots: Sequence[int]) -> list[int]:
+def reference(spec: CircuitSpec, tables: Sequence[Table | None], slots: Sequence[int], drawn: int = 0) -> list[int]:
     """Returns the result's bits when ``slots`` of every table are summed; None and missing candidates are infeasible."""
     places = [layout.PADDING if table is None else layout.levels(table, slots) for table in tables]
     places += [layout.PADDING] * (spec.candidates - len(places))
-    return result_of(spec, [score(place["level"]) for place in places], [place["finer"] for place in places])
+    return result_of(spec, [score(place["level"]) for place in places], [place["finer"] for place in places], drawn)
 
 
-def result_of(spec: CircuitSpec, scores: Sequence[int], finer: Sequence[int]) -> list[int]:
-    """Returns the bits that every candidate's score 0..5 and finer level 0..5 make."""
+def references(spec: CircuitSpec, tables: Sequence[Table | None], slots: Sequence[int]) -> set[tuple[int, ...]]:
+    """Returns every result that :func:`reference` can have, whatever the circuit draws."""
+    return {tuple(reference(spec, tables, slots, drawn)) for drawn in range(2 ** stages(spec.candidates) if spec.exact else 1)}
+
+
+def result_of(spec: CircuitSpec, scores: Sequence[int], finer: Sequence[int], drawn: int = 0) -> list[int]:
+    """Returns the bits that every candidate's score 0..5 and finer level 0..5 make, if an exact circuit has ``drawn``."""
+    if spec.exact:
+        return exact_clear.top(scores, spec.marks, drawn) if spec.shape == "top" else exact_clear.choose(scores, drawn)
     if spec.shape == "top":
         return top_clear.top(scores, spec.marks)
     if spec.shape != "choose":

@@ -1,6 +1,6 @@
 """Runs the circuit that an epoch names. These are all the programs that an evaluator has."""
 
-from veil.fhe.circuits import tables
+from veil.fhe.circuits import exact, tables
 from veil.fhe.circuits.choose import choose
 from veil.fhe.circuits.pairs import pairs
 from veil.fhe.circuits.precise import choose_one
@@ -12,7 +12,10 @@ from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
 
 def run(spec: CircuitSpec, parameters: Parameters, level: Numbers, finer: Numbers | None = None) -> Numbers:
     """Returns the result's bits, in units of OUTPUT_STEP. Only the profile ``precise`` has ``finer``."""
-    bits = _marks(spec, parameters, level) if spec.shape == "top" else _by_scores(spec, tables.scores(level), finer)
+    if spec.shape == "top":
+        bits = _marks(spec, parameters, level)
+    else:
+        bits = exact.choose(level) if spec.exact else _by_scores(spec, tables.scores(level), finer)
     return bits.quietened() if parameters == "flooded" else bits
 
 
@@ -24,5 +27,9 @@ def _by_scores(spec: CircuitSpec, scores: Numbers, finer: Numbers | None) -> Num
 
 def _marks(spec: CircuitSpec, parameters: Parameters, level: Numbers) -> Numbers:
     """Multiplying makes outputs of the bits, with eight times their noise. That suffices where a wide look-up follows."""
-    bits = joined(all_that_fit(level) if spec.marks == spec.candidates else top(level, spec.marks))
-    return bits * (OUTPUT_STEP // STEP) if parameters == "flooded" else bits.look_up(lambda bit: bit != 0, step=OUTPUT_STEP)
+    weight = OUTPUT_STEP // STEP if parameters == "flooded" else 1
+    if spec.exact:
+        bits = exact.top(level, spec.marks, weight=weight)
+    else:
+        bits = joined(all_that_fit(level) if spec.marks == spec.candidates else top(level, spec.marks)) * weight
+    return bits if parameters == "flooded" else bits.look_up(lambda bit: bit != 0, step=OUTPUT_STEP)

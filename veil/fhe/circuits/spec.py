@@ -3,6 +3,7 @@
 * ``default`` tells six levels apart; ``precise`` has finer levels too and chooses exactly one (:mod:`veil.fhe.circuits.precise`).
 * ``choose`` marks the best candidates (:mod:`veil.fhe.circuits.choose`), and ``top`` at least so many of the best
   (:mod:`veil.fhe.circuits.top`). It reads no finer level, so its circuits have the profile ``default`` and serve both.
+* An *exact* ``choose`` or ``top`` breaks ties in secret, where the others mark all that tie (:mod:`veil.fhe.circuits.exact`).
 * Epochs that do not seal their marks have no ``top``. There ``pairs`` puts few candidates in an order
   (:mod:`veil.fhe.circuits.pairs`), and ``rank`` many (:mod:`veil.fhe.circuits.rank`).
 
@@ -42,7 +43,7 @@ One more minimum would make the result of 64 candidates larger than a message of
 CLASSES_MIN = 27
 """A rank by classes has at least this many candidates: a shorter result could be taken for one of pairs, by its length."""
 
-EXACT_MAX = 8
+EVERY_SIZE_MAX = 8
 """Up to so many candidates an epoch has a circuit for each number of them: an empty place costs as much as a taken one."""
 
 CIRCUITS_MAX = 120
@@ -53,6 +54,12 @@ UNSEALED_CIRCUITS_MAX = 32
 
 MARKS_MAX = 5
 """A ``top`` asks for at most this many marks, or for all that fit."""
+
+EXACT_MIN = 4
+"""An exact circuit has at least this many places. Among fewer, the winners alone reveal nearly as much as all that tie."""
+
+SKIPPED_MAX = 3
+"""An exact ``top`` skips at most this many of the best candidates. More would hide no more from a member."""
 
 GROUP = 8
 """The search for the first of several marks takes candidates in groups of this size."""
@@ -66,13 +73,16 @@ class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     candidates: int
     marks: int = 1
     """A ``top`` asks for this many marks; as many as ``candidates`` mean all that fit. Every other shape has 1."""
+    exact: bool = False
+    """True if ties make no further marks."""
 
     @property
     def name(self) -> str:
-        """Returns a name that is unique in an epoch, for example ``default-choose-4`` or ``default-top-3-of-16``."""
+        """Returns a name that is unique in an epoch, for example ``default-choose-4`` or ``exact-top-3-of-16``."""
+        first = "exact" if self.exact else self.profile
         if self.shape == "top":
-            return f"{self.profile}-top-{self.marks}-of-{self.candidates}"
-        return f"{self.profile}-{self.shape}-{self.candidates}"
+            return f"{first}-top-{self.marks}-of-{self.candidates}"
+        return f"{first}-{self.shape}-{self.candidates}"
 
     @property
     def result_bits(self) -> int:
@@ -106,9 +116,29 @@ def counted_apart(bits: int, *, cap: int, shifted: bool = False) -> list[int]:
     return groups
 
 
+def stages(candidates: int) -> int:
+    """Returns how many stages a tournament of so many candidates has."""
+    return (candidates - 1).bit_length()
+
+
+def running_groups(candidates: int, marks: int) -> range:
+    """Returns the places at which an exact ``top`` cuts its running count, so that the count and SKIPPED_MAX fit a look-up."""
+    most = VALUES - 1 - SKIPPED_MAX
+    return range(most, candidates, most - marks - SKIPPED_MAX)
+
+
+def made_exact(spec: CircuitSpec) -> CircuitSpec:
+    """Returns the circuit's exact form, or the circuit with ties if it has none."""
+    has_ties = spec.profile == "default" and spec.shape in ("choose", "top") and spec.marks < spec.candidates
+    return msgspec.structs.replace(spec, exact=has_ties and spec.candidates >= EXACT_MIN)
+
+
 def check_spec(spec: CircuitSpec) -> None:
     """Raises ConfigInvalid for circuits that do not exist."""
-    if problem := _problem(spec):
+    if spec.exact and not made_exact(spec).exact:
+        hint = f"an exact circuit has the profile 'default', and marks some of {EXACT_MIN} or more candidates"
+        raise ConfigInvalid(f"there is no circuit {spec.name}", hint=hint)
+    if problem := _problem(msgspec.structs.replace(spec, exact=False)):
         raise ConfigInvalid(f"there is no circuit {spec.name}", hint=problem)
 
 
@@ -144,12 +174,13 @@ def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bo
 
 
 def epoch_circuits(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bool = False) -> tuple[CircuitSpec, ...]:
-    """Returns :func:`circuits_of` with all smaller sizes up to EXACT_MAX, or without them where the epoch could not name so
-    many."""
-    smaller = [size for size in range(2, min(EXACT_MAX + 1, max(sizes, default=0))) if size not in sizes]
+    """Returns :func:`circuits_of` with all smaller sizes up to EVERY_SIZE_MAX, or without them where the epoch could not name so
+    many. Sealed marks are exact."""
+    smaller = [size for size in range(2, min(EVERY_SIZE_MAX + 1, max(sizes, default=0))) if size not in sizes]
     circuits = circuits_of(profiles, sorted((*sizes, *smaller)), sealed=sealed)
     most = CIRCUITS_MAX if sealed else UNSEALED_CIRCUITS_MAX
-    return circuits if len(circuits) <= most else circuits_of(profiles, sizes, sealed=sealed)
+    named = circuits if len(circuits) <= most else circuits_of(profiles, sizes, sealed=sealed)
+    return tuple(map(made_exact, named)) if sealed else named
 
 
 def _tops(candidates: int) -> list[CircuitSpec]:
@@ -168,6 +199,8 @@ def lookups(spec: CircuitSpec, parameters: Parameters = "plain") -> int:
         return _top_lookups(spec) + (spec.result_bits if parameters == "plain" else 0)
     count = spec.candidates
     tree = count - 1
+    if spec.exact:
+        return count + (tree - 1) + stages(count) + (tree - count // 2) + spec.result_bits
     finer = spec.profile == "precise"
     if spec.shape != "choose" and count <= PAIRS_MAX:
         digits = rank_bits(count) if spec.shape == "rank" else 0
@@ -185,4 +218,6 @@ def _top_lookups(spec: CircuitSpec) -> int:
     """Counts those before the outputs, each of which takes one more in both parameter sets."""
     count, shifted = spec.candidates, spec.marks < spec.candidates
     marking = count + len(counted_apart(count, cap=1, shifted=shifted)) + 1
+    if spec.exact:
+        marking = 2 * count + len(running_groups(count, spec.marks)) + 3
     return marking + 2 * shifted * (count + len(counted_apart(count, cap=MARKS_MAX)) + 1)

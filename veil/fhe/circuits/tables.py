@@ -34,8 +34,14 @@ def misfits(scores: Numbers, *, step: int = OUTPUT_STEP) -> Numbers:
 
 def least(values: Numbers) -> Numbers:
     """Returns the least of a vector, as a vector of one: of two it is ``b + min(a - b, 0)``, and no index travels up the tree."""
-    while half := len(values) // 2:
-        left, right = values[:half], values[half : 2 * half]
-        smaller = right + (left - right).look_up(lambda value: np.minimum(value, 0), signed=True)
-        values = joined((smaller, values[2 * half :]))
+    while len(values) > 1:
+        values = halved(values)
     return values
+
+
+def halved(values: Numbers) -> Numbers:
+    """Returns the lesser of each place in the first half and its like in the second, and then an odd last one."""
+    half = len(values) // 2
+    left, right = values[:half], values[half : 2 * half]
+    smaller = right + (left - right).look_up(lambda value: np.minimum(value, 0), signed=True)
+    return joined((smaller, values[2 * half :]))

@@ -23,10 +23,15 @@ _BEST, _GOOD, _FAIR, _FITS = LAST_LEVELS
 
 def top(level: Numbers, wanted: int) -> list[Numbers]:
     """Returns the marks, and "none fits". ``wanted`` is k, from 2 to MARKS_MAX."""
+    marks, shift = best_levels(level, wanted)
+    return [marks, _count(marks, cap=1, beside=shift).at_most(0)]
+
+
+def best_levels(level: Numbers, wanted: int) -> tuple[Numbers, Numbers]:
+    """Returns a bit for each candidate in the smallest set of levels that has ``wanted``, and the sum of both shifts."""
     first = _enough(level.at_most(_GOOD), wanted, weight=_FAIR - _BEST)
     shift = first + _enough((level + first).at_most(_FAIR), wanted, weight=_FITS - _FAIR)
-    marks = (level + shift).at_most(_FITS)
-    return [marks, _count(marks, cap=1, beside=shift).at_most(0)]
+    return (level + shift).at_most(_FITS), shift
 
 
 def all_that_fit(level: Numbers) -> list[Numbers]:

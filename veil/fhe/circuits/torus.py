@@ -7,6 +7,7 @@ Members compare results byte for byte, also with members of other releases. Line
 is free. A look-up is not: other entries, or another offset, give other bytes even where they give the same number.
 """
 
+import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -92,6 +93,21 @@ class Numbers:
     def capped(self, most: int) -> "Numbers":
         """Returns the number, or ``most`` where that is less. It takes one look-up a place, and numbers 0 to 15 only."""
         return self.look_up(lambda value: np.minimum(value, most))
+
+    def constant(self, number: int) -> "Numbers":
+        """Returns a public number, as a vector of one."""
+        return self._with(np.zeros_like(self.rows[:1])) + number
+
+    def drawn(self, count: int, *, below: int) -> "Numbers":
+        """Returns ``count`` uniform numbers from 0 to ``below`` - 1, which is 1 or 3. It takes one look-up for each.
+
+        A hash of these ciphertexts is read as further ciphertexts. So every evaluator gets the same numbers, and it takes the
+        secret key to know or to steer them. The table is closed under negation, because the phases are anywhere.
+        """
+        hashed = hashlib.shake_256(b"veil/ties/1" + self.rows.astype("<u8").tobytes()).digest(count * self.rows[0].nbytes)
+        anywhere = self._with(np.frombuffer(hashed, "<u8").reshape(count, -1))
+        centred = anywhere.look_up(lambda value: 2 * (value * below // VALUES) - (below - 1), step=STEP // 2)
+        return centred._moved(_words(below - 1, STEP // 2))
 
     def quietened(self) -> "Numbers":
         """Returns the same output bits with far less noise, under the outputs' key. It takes one wide look-up a place."""

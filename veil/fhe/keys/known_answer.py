@@ -29,12 +29,12 @@ DEADLINE_S = CLASS_PROBES * (evaluator.START_DEADLINE_S + evaluator.EVALUATE_DEA
 
 def known_question(encoding: Encoding, candidates: int) -> tuple[tuple[int, ...], list[Table]]:
     """Returns the slots and tables whose encryption is an epoch's known input: candidates of all levels, the last without
-    room."""
+    room. One alone is best, so that no tie is broken."""
     slots = encoding.slots(Figures(**dict.fromkeys(Figures.__slots__, 1)))
     tables = [encoding.padding() for _ in range(candidates)]
     for place, table in enumerate(tables[:-1]):
         table[list(slots)] = 0
-        table[slots[0]], table[slots[0] + FINER_SHIFT] = place % LEFT_OVER_LEVELS, place % FINER_LEVELS
+        table[slots[0]], table[slots[0] + FINER_SHIFT] = min(place, LEFT_OVER_LEVELS - 1), place % FINER_LEVELS
     return slots, tables
 
 

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from veil.placement import reasons
 from veil.placement.coordinator.backlog import BacklogEntry
@@ -40,10 +40,14 @@ def narrowed(
     holders: Mapping[int, PeerId],
     certain: Collection[PeerId],
     most: int,
+    exact: bool,
 ) -> AskedNodes:
     """Returns whom the round about ``group`` asks, besides ``exclusions``; ``certain`` and ``most`` are as in keeps_company.
 
     Preferred rules are dropped where they would leave no node or no company. A replica that has data goes to its data.
+
+    ``exact`` marks can miss a domain whose nodes are as good as the marked ones. If it is no company alone, follow-up decisions
+    ask all nodes again, and the offers keep the rules. Exposed nodes have had their lot, and get none of these offers.
     """
     able = eligible(view, found.envelope)
     asked = able - {PeerId(one.peer) for one in exclusions}
@@ -56,6 +60,8 @@ def narrowed(
         if asked <= tally.barred({}, {}):
             obstacle = NO_DOMAIN_LEFT
         elif tally.left_out and not keeps_company(view, found, asked - tally.left_out, certain, most=most):
+            if exact and group[0].progress.taken and asked - tally.left_out - tally.exposed:
+                return AskedNodes(asked, exclusions, replace(tally, spared=tally.exposed))
             obstacle = FEW_LEFT
         else:
             listed = [*exclusions, *tally.exclusions(asked)][:CANDIDATES_MAX]  # the offers keep the rules for any further domain

@@ -176,6 +176,8 @@ class Handout:
     tally: Tally = NO_RULES
     data: Steering | None = None
     """Says where the data is, if each of the round's replicas has some."""
+    exact: bool = False
+    """True if the round's circuit leaves nodes unmarked that tie with marked ones."""
 
     def offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
         """Returns the offers to the nodes that showed a mark, given in the coordinator's secret order."""
@@ -187,7 +189,8 @@ class Handout:
         """Gives each node one replica where they are spread, and leaves the rest to the next decision.
 
         It gives more if all nodes that fit are marked. They are if a ``top`` marks a node that stepped back, because that node is
-        at the last level.
+        at the last level. But an exact circuit that has used all its marks may have left out a node whose turn it is. Nodes that
+        stepped back then wait for a decision with more marks.
         """
         taken, refused = self.progress.taken, self.progress.refused
         if not self.manner.spread:
@@ -195,6 +198,9 @@ class Handout:
         order = sorted(shown, key=lambda peer: taken.get(peer, 0))
         if not self.manner.again:
             return self.down(order, replicas, self.manner, refused.union(taken))
+        if self.exact and self.marks <= len(shown) and not self.marks_all and self.data is None:
+            had_turn = taken if self.marks > 1 and not self.progress.saw_all else ()
+            return self.down(order, replicas, APART, refused.union(had_turn, self.tally.ahead))
         all_marked = self.marks_all or (self.marks > 1 and any(peer in taken for peer in shown))
         return self.down(order, replicas, self.manner if all_marked else APART, refused)
 

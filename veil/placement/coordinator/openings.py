@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from msgspec import structs
 
+from veil.fhe.circuits.spec import EXACT_MIN
 from veil.placement import reasons
 from veil.placement.coordinator.attempts import handout_for
 from veil.placement.coordinator.backlog import BacklogEntry
@@ -77,7 +78,8 @@ class RoundOpenings:
         if found.envelope.steering.every_node and all(map(self.local.is_gone, able.difference(holders.values()))):
             return NO_NODE_LACKS
         absent, most = self._exclusions(group[0], able), draws.places_max(epoch, profile)
-        nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most)
+        exact = len(able) >= EXACT_MIN and any(circuit.exact for circuit in epoch.circuits)
+        nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most, exact=exact)
         if nodes.obstacle is not None:
             return RoundObstacle(*nodes.obstacle)
         handout = handout_for(epoch, profile, manner_of(found.envelope), group, len(nodes.asked))
@@ -89,6 +91,7 @@ class RoundOpenings:
             return RoundObstacle(reasons.NO_NODE_FITS, "no eligible node is left to ask", nodes.tally)
         if circuit.shape == "choose" and handout.manner.spread and not epoch.seals_marks:
             group = group[:1]
+        handout = replace(handout, exact=circuit.exact)
         return RoundPlan(group=group, found=found, epoch=epoch, holders=holders, nodes=nodes, handout=handout, circuit=circuit)
 
     def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:

@@ -97,6 +97,8 @@ class Tally:
     rules: Sequence[DomainRule] = ()
     strangers: Collection[PeerId] = ()
     """The nodes that have given the workload's owner no permission to ask them alone."""
+    spared: Collection[PeerId] = ()
+    """These nodes get no offer, whatever their domains have."""
 
     @classmethod
     def of(
@@ -135,10 +137,16 @@ class Tally:
         """
         return {peer for one in self.rules for peer in one.in_small_domains() if peer in self.strangers}
 
+    @property
+    def ahead(self) -> set[PeerId]:
+        """Returns the nodes that step back for a rule about single nodes: they have more replicas than the average."""
+        averages = [(one, sum(one.placed.values()) / len(one.domains)) for one in self.rules if not one.narrows and one.domains]
+        return {peer for one, average in averages for peer, name in one.domains.items() if one.placed.get(name, 0) > average}
+
     def barred(self, taken: Counts, offered: Counts) -> set[PeerId]:
         """Returns the nodes that may get no offer, once some replicas of the round are ``taken`` and more are ``offered``."""
         served = [(one.domains, one.served(taken, offered)) for one in self.rules]
-        return {peer for domains, names in served for peer, name in domains.items() if name in names}
+        return {peer for domains, names in served for peer, name in domains.items() if name in names}.union(self.spared)
 
     def emptiest(self, peers: Iterable[PeerId], more: Counts) -> PeerId:
         """Returns the first of the nodes whose domains have the fewest replicas, with ``more`` on some nodes."""

@@ -18,7 +18,7 @@ from veil.types import PeerId
 BEST_FIRST_DECISIONS = INFEASIBLE_LEVEL
 """How many decisions of a filling policy ask for one mark: as many as the default profile has levels.
 
-Such a decision marks all nodes of the best level, so nodes are filled in their exact order. More marks would mix levels.
+Such a decision marks only the best level, so nodes are filled in their order. More marks would mix levels.
 """
 
 GROWTH = 3
@@ -49,6 +49,8 @@ class PlacementProgress:
     """How many decisions brought no node to make an offer to, although one fits. Each makes the next ask one step more."""
     expected: int | None = None
     """How many nodes are expected to fit at most; None while no decision suggests that they are few."""
+    saw_all: bool = False
+    """True once fewer nodes showed a mark than were asked for: every node that fits has had its turn."""
 
     def after(self, answers: OfferAnswers, marks: int) -> "PlacementProgress":
         """Returns the progress after a decision that asked for ``marks`` and left replicas."""
@@ -60,7 +62,8 @@ class PlacementProgress:
         else:
             expected = self.expected and GROWTH * max(self.expected, len(answers.shown))
         taken = Counter(self.taken) + Counter(answers.taken)
-        return replace(self, decisions=self.decisions + 1, taken=taken, refused=refused, expected=expected)
+        saw_all = self.saw_all or len(answers.shown) < marks
+        return replace(self, decisions=self.decisions + 1, taken=taken, refused=refused, expected=expected, saw_all=saw_all)
 
     def after_none_fits(self) -> "PlacementProgress":
         """Returns the progress after a decision in which no node fits: one mark is enough to find out whether that changes."""

@@ -72,7 +72,7 @@ def has_a_full_disk(node):
 def test_thirty_replicas_are_placed_in_few_decisions_and_cost_what_an_order_costs(world_of, policy, rooms):
     world = world_of(ROOMS[rooms], 30, policy=policy, traits=UNLIKE)
     assert sum(world.placed()) == 30
-    assert len(world.marks) <= 5
+    assert len(world.marks) <= (8 if rooms == "16 nearly full" else 5)
     assert world.counted == (31, 0)
     assert world.reasons <= NO_FAILURE
 
@@ -99,6 +99,21 @@ def test_a_node_that_had_its_turn_steps_back_for_those_of_a_worse_priority(world
 def test_nodes_that_had_no_turn_yet_get_the_first_offers():
     handout = Handout(SPREAD, PlacementProgress(taken={b"a": 1}), marks=2)
     assert handout.offers([b"a", b"b", b"c"], [1, 2]).next() == [(b"b", (1,)), (b"c", (2,))]
+
+
+@pytest.mark.parametrize("fitting", [6, 7, 8])
+def test_exact_marks_give_no_node_a_second_replica_before_each_has_one(world_of, fitting):
+    placed = world_of([9] * fitting + [0] * (11 - fitting), fitting + 2, policy="Spread").placed()
+    assert (sum(placed), min(placed[:fitting]), max(placed)) == (fitting + 2, 1, 2)
+
+
+@pytest.mark.parametrize("replicas", [1, 3])
+def test_a_coordinator_sees_only_the_winners_among_nodes_that_tie(world_of, monkeypatch, replicas):
+    shown, offers = [], Handout.offers
+    monkeypatch.setattr(Handout, "offers", lambda self, marked, left: shown.extend(marked) or offers(self, marked, left))
+    world = world_of([8] * 6, replicas, apart=True)
+    winners = [peer for peer, held in zip(world.peers, world.placed(), strict=True) if held]
+    assert (sorted(shown), len(shown)) == (sorted(winners), replicas)
 
 
 def test_the_few_nodes_that_fit_share_all_replicas(world_of):
@@ -162,7 +177,7 @@ def test_a_node_that_refuses_is_named_to_nobody_and_says_never(world_of):
     assert {(opened.excluded, len(opened.candidates)) for opened in world.decisions.values()} == {((), 4)}
 
 
-@pytest.mark.parametrize(("liar", "marks"), [(hides, [1, 2, 3]), (always_refuses, [1, 1, 2, 3])])
+@pytest.mark.parametrize(("liar", "marks"), [(hides, [1, 2, 3]), (always_refuses, [1, 1, 1, 2, 3])])
 def test_liars_that_come_first_block_nothing(world_of, liar, marks):
     world = world_of([8] * 6, 1, policy="LowestCost", alter={4: liar, 5: liar})
     assert (sum(world.placed()[:4]), world.marks) == (1, marks)

@@ -44,9 +44,25 @@ def test_three_replicas_go_to_three_organisations(world_of, organisations, seale
     assert world.by(organisations) == {"a": 1, "b": 1, "c": 1}
 
 
-def test_nodes_that_tie_need_one_decision_and_one_offer_for_each_replica(world_of):
-    world = world_of("aaaaabbbbbccccc", workload_apart(3, ONE_EACH), free=False)
-    assert (sum(world.placed()), world.marks) == (3, [3])
+@pytest.mark.parametrize("rule", [ONE_EACH, IF_POSSIBLE])
+def test_an_organisation_that_the_marks_miss_gets_its_replica_and_is_not_asked_alone(world_of, rule):
+    world = world_of("aaaabbbb", workload_apart(2, rule, policy="LowestCost"), traits=A_IS_CHEAPEST, free=False)
+    world.placed()
+    assert (world.by("aaaabbbb"), set(world.asked)) == ({"a": 1, "b": 1}, {"aaaabbbb"})
+
+
+def test_that_search_does_not_seek_out_a_smaller_organisation(world_of):
+    world = world_of(
+        "aaaabbbbc", workload_apart(3, ONE_EACH, policy="LowestCost"), traits=A_IS_CHEAPEST | {8: Traits(cost=100)}, free=False
+    )
+    world.placed()
+    assert (world.by("aaaabbbbc"), world.waiting) == ({"a": 1, "b": 1}, {reasons.FEW_CANDIDATES})
+
+
+@pytest.mark.parametrize(("rule", "placed"), [(ONE_EACH, 1), (IF_POSSIBLE, 2)])
+def test_the_search_for_a_full_organisation_ends(world_of, rule, placed):
+    world = world_of("aabb", workload_apart(2, rule), rooms=[9, 9, 0, 0], free=False)
+    assert (sum(world.placed()), len(world.marks) <= 8) == (placed, True)
 
 
 def test_without_a_rule_they_would_share_one(world_of):
@@ -57,14 +73,15 @@ def test_without_a_rule_they_would_share_one(world_of):
 def test_a_follow_up_asks_only_the_organisations_that_lack_a_replica(world_of):
     world = world_of("aaaabbcc", workload_apart(3, ONE_EACH, policy="LowestCost"), traits=A_IS_CHEAPEST)
     world.placed()
-    assert (world.by("aaaabbcc"), world.asked) == ({"a": 1, "b": 1, "c": 1}, ["aaaabbcc", "bbcc"])
+    assert (world.by("aaaabbcc"), world.asked[:2]) == ({"a": 1, "b": 1, "c": 1}, ["aaaabbcc", "bbcc"])
 
 
 def test_a_fourth_replica_waits_for_a_fourth_organisation_and_asks_nobody(world_of):
     world = world_of("aabbcc", workload_apart(3, ONE_EACH))
     world.placed()
+    before = len(world.asked)
     world.scale(4)
-    assert (sum(world.placed()), world.waiting, len(world.asked)) == (3, {reasons.NO_PLACE_APART}, 1)
+    assert (sum(world.placed()), world.waiting, len(world.asked)) == (3, {reasons.NO_PLACE_APART}, before)
 
 
 @pytest.mark.parametrize("replicas", [7, 40])

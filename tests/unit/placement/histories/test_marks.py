@@ -11,6 +11,7 @@ from tests.unit.placement.histories import mark_liars as liars
 from tests.unit.placement.histories.accidents import BIG
 from tests.unit.placement.histories.mark_liars import VICTIM, at, on_sending, together
 from tests.unit.placement.histories.twins import caught, cheat
+from tests.unit.placement.simulator import doubles
 from tests.unit.placement.simulator.doubles import identity_of, key_epoch_of, use_cheap_signatures
 from tests.unit.placement.simulator.invariants import opened_of
 from tests.unit.placement.simulator.nodes import HISTORIES, NODE, NoFaults, seeds
@@ -298,3 +299,12 @@ def test_a_coordinator_gets_no_more_marks_than_it_needs(monkeypatch):
     world.run(until_s=12, must_settle=False)
     assert decisions(world)
     assert not of_evil(world)
+
+
+@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.simulation
+def test_histories_with_faults_settle_under_exact_marks(monkeypatch, seed):
+    monkeypatch.setattr(doubles, "SEALED_SPECS", doubles.EXACT_SPECS)
+    world = World(seed, sealed=True, nodes=5, replicas=(3, 1), policy=("Spread", "BinPack")[seed % 2])
+    world.run()
+    assert sum(len(node.journal.bindings.all()) for node in world.nodes) >= len(world.keys)

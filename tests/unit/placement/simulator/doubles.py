@@ -37,9 +37,11 @@ GIB = 1 << 30
 CLUSTER = hashlib.sha256(b"a test cluster").digest()
 SPECS = [CircuitSpec("default", *one) for one in (("choose", 4), ("pairs", 4), ("choose", 8), ("rank", 8))]
 """Both forms of an order."""
-SEALED_SPECS = epoch_circuits(("default",), (4, 8), sealed=True)
+EXACT_SPECS = epoch_circuits(("default",), (4, 8), sealed=True)
 """Of an epoch that seals its marks, as a ceremony makes them."""
-CIRCUITS = {spec.name: spec for spec in (*SPECS, *SEALED_SPECS)}
+SEALED_SPECS = [msgspec.structs.replace(spec, exact=False) for spec in EXACT_SPECS]
+"""Of one that marks all nodes that tie, and so leaves a coordinator most to see and to choose."""
+CIRCUITS = {spec.name: spec for spec in (*SPECS, *SEALED_SPECS, *EXACT_SPECS)}
 PADDED = msgspec.structs.replace(default_encoding(), telemetry="pads", demands="repeated")
 """Of an epoch in which candidates send differences under pads."""
 ALL_PADDED = msgspec.structs.replace(PADDED, demands="pads")
