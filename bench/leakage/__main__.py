@@ -6,7 +6,7 @@ each defence; and the demand that packing loses for them.
 
 import sys
 import time
-from dataclasses import replace
+from dataclasses import astuple, replace
 from pathlib import Path
 from typing import Any
 
@@ -15,14 +15,18 @@ import msgspec
 
 from bench.leakage.bulk import Replicas, bulk
 from bench.leakage.counting import Counting
+from bench.leakage.members import KnownPlaces
 from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, Watcher, learn
+from bench.leakage.periods import measure_periods
 from bench.leakage.plot import plot
 from bench.leakage.price import price
-from bench.leakage.reserves import measure_reserves, summary, table
+from bench.leakage.reserves import UNBOUND, measure_reserves, summary, table
 from bench.leakage.sealed import Offered, OwnMark
 from bench.leakage.searches import Repeated, Search
 from bench.leakage.spreading import EACH_NODE, Spreading
 from bench.leakage.takeovers import Successor
+from bench.packing.load import history
+from veil.fhe.encoding import CELLED
 from veil.placement.rules.decision import shown_max
 from veil.wire.policy import MIN_CANDIDATES
 
@@ -33,6 +37,15 @@ BULKS = (1, 8, 32)
 """Replicas of one workload, with all the decisions that place them."""
 
 WORST = "the worst party, with and without a reserve"
+
+ROUNDING = "rounding in time"
+
+COORDINATOR = "tenant that coordinates, 3 replicas apart"
+
+TIES = "keys that mark ties"
+"""Epochs of the releases 0.5 to 0.7."""
+
+MEMBER = "in the committee"
 
 PINNED = Rounds(sees="fits", candidates=1)
 
@@ -55,6 +68,9 @@ ORGANISATIONS = {
 }
 """The nodes of each organisation, the target's first."""
 
+ASKED_AGAIN = {"three organisations of 5": (5, 5, 5)}
+"""The last of these is too small to be asked alone."""
+
 FILLING = Replicas(replicas=3, sees="marks")
 
 
@@ -73,28 +89,29 @@ PARTIES: dict[str, dict[str, Watcher | None]] = {
     "tenant, 64 candidates": {AS_IT_IS: Rounds(candidates=64)},
     "tenant, 16 candidates, policy Spread": {AS_IT_IS: Rounds(policy="Spread")},
     "tenant, the node alone is cheapest, nearest or first": {AS_IT_IS: PINNED},
-    "tenant in the committee, 1 replica": {AS_IT_IS: Offered(marks=1, seen=1), OLD: Rounds(sees="marks")},
-    "tenant that coordinates, 1 replica": {AS_IT_IS: Rounds(sees="marks")},
+    "tenant, 3 candidates": {AS_IT_IS: Rounds(candidates=3)},
+    "tenant that coordinates, 3 candidates": {AS_IT_IS: Rounds(sees="marks", candidates=3)},
+    "tenant that coordinates, 1 replica": {AS_IT_IS: Rounds(), TIES: Rounds(sees="marks")},
     "tenant, 3 replicas apart": {AS_IT_IS: THREE},
-    "tenant in the committee, 3 replicas apart": {AS_IT_IS: THREE, OLD: Rounds(sees="order")},
-    "tenant in the committee, 3 replicas apart, every offer refused": {AS_IT_IS: Offered(marks=3, seen=shown_max(3))},
-    "tenant that coordinates, 3 replicas apart": {AS_IT_IS: ALL_MARKED, OLD: Rounds(sees="order")},
-    "tenant whose own node is a candidate, 3 replicas apart": {AS_IT_IS: OwnMark(marks=3, seen=3)},
-    "tenant, in the committee or not, 3 replicas that fill nodes": {AS_IT_IS: Replicas(replicas=3)},
-    "tenant that coordinates, 3 replicas that fill nodes": {AS_IT_IS: FILLING},
+    COORDINATOR: {AS_IT_IS: THREE, MEMBER: KnownPlaces(marks=3, seen=3), TIES: ALL_MARKED, OLD: Rounds(sees="order")},
+    "tenant in the committee, 3 replicas apart, every offer refused": {TIES: Offered(marks=3, seen=shown_max(3))},
+    "tenant whose own node is a candidate, 3 replicas apart": {TIES: OwnMark(marks=3, seen=3)},
+    "tenant, 3 replicas that fill nodes": {AS_IT_IS: Replicas(replicas=3)},
+    "tenant that coordinates, 3 replicas that fill nodes": {AS_IT_IS: FILLING, TIES: replace(FILLING, exact=False)},
     "tenant, 16 replicas apart": {AS_IT_IS: Offered(marks=16, seen=16)},
-    "tenant that coordinates, offers 32 replicas to every marked node": {
-        "16 marks": Counting(marks=16),
-        "5 marks, policy Spread": Counting(marks=5, policy="Spread"),
-        "1 mark, policy Spread": Counting(marks=1, policy="Spread"),
-        "16 marks, nodes before 0.8.0": Counting(marks=16, limited=False),
+    "tenant, 32 replicas that are spread": {AS_IT_IS: Counting(marks=16)},
+    "tenant that coordinates, binds nothing and asks again": {"1 replica": Offered(marks=16, seen=16), "32 replicas": UNBOUND},
+    "rules: tenant that coordinates, one round about 32 replicas": {
+        "1 mark": Counting(marks=1, seen=1, policy="Spread"),
+        f"1 mark, {TIES}": Counting(marks=1, policy="Spread"),
+        "if a mark were good for one replica": Counting(marks=16, replicas=16),
+        "if a round had 5 marks at most": Counting(marks=5, seen=5),
+        "if a round had 3 marks at most": Counting(marks=3, seen=3),
+        "if a round had 3 marks at most, each good for one replica": Counting(marks=3, seen=3, replicas=3),
     },
-    "committee member without workloads, 3 replicas apart": {
+    "coordinator or committee member without workloads, 3 replicas apart": {
         AS_IT_IS: replace(THREE, own_demand=False),
-        OLD: Rounds(sees="order", own_demand=False),
-    },
-    "coordinator without workloads, 3 replicas apart": {
-        AS_IT_IS: replace(ALL_MARKED, own_demand=False),
+        TIES: replace(ALL_MARKED, own_demand=False),
         OLD: Rounds(sees="order", own_demand=False),
     },
     "any member that hears who won, 16 candidates": {AS_IT_IS: Rounds(own_demand=False)},
@@ -109,7 +126,7 @@ PARTIES: dict[str, dict[str, Watcher | None]] = {
         "if a place could grow into free room": Successor(grows=True),
     },
     "spreading: tenant, 3 replicas, one for each organisation": {
-        name: Spreading(replicas=3, organisations=of) for name, of in ORGANISATIONS.items()
+        name: Spreading(replicas=3, organisations=of) for name, of in (ORGANISATIONS | ASKED_AGAIN).items()
     },
     "spreading: tenant that coordinates, the same": {
         name: Spreading(replicas=3, organisations=of, sees="marks") for name, of in list(ORGANISATIONS.items())[:3]
@@ -170,11 +187,14 @@ def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool
     }
     losses = price(seeds=range(seed, seed + 4), nodes=32)
     reserves = measure_reserves(cluster, seeds=range(seed, seed + 4), targets=targets) if word in WORST or picture else {}
+    periods = {}
+    if word in ROUNDING:
+        periods = measure_periods(history(seeds=range(seed, seed + 4), nodes=32, jobs=3000, resources=CELLED))
     if picture:
         picture.write_text(plot(reserves, entropy["memory"]))
     if as_json:
         result = {"seed": seed, "targets": targets, "entropy": entropy, "told": told, "at_once": at_once, "loss_pct": losses}
-        result |= summary(reserves) if reserves else {}
+        result |= (summary(reserves) if reserves else {}) | _coordinators(told) | {"by_period": periods}
         sys.stdout.write(msgspec.json.encode(result | {"wall_s": time.monotonic() - started_s}).decode() + "\n")
         return
     click.echo("\n| one workload, 16 candidates: who watches, and its replicas | " + " | ".join(RESOURCES) + " |\n|---|---|---|")
@@ -183,9 +203,19 @@ def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool
     click.echo("\n| accepted demand lost, % | mean of mixes | worst mix |\n|---|---|---|")
     for name, (mean, worst) in losses.items():
         click.echo(f"| {name} | {mean:.2f} | {worst:.2f} |")
+    if periods:
+        click.echo(f"\n| {ROUNDING}: ends in a period | starts seen, % | ends seen, % | less placed, % |\n|---|---|---|---|")
+        click.echo("\n".join("| " + " | ".join(f"{each:.1f}" for each in astuple(one)) + " |" for one in periods.values()))
     if reserves:
         click.echo("\n" + table(reserves))
     click.echo(f"\n{time.monotonic() - started_s:.0f} s")
+
+
+def _coordinators(told: list[dict[str, Any]]) -> dict[str, float]:
+    """Returns the bits of free memory after 8 workloads of 3 replicas, for the top of the JSON."""
+    names = {AS_IT_IS: "coordinator_after_8", MEMBER: "coordinator_in_committee_after_8"}
+    rows = [row for row in told if row["party"] == COORDINATOR and row["defences"] in names]
+    return {names[row["defences"]]: row["bits"]["memory"][8][0] for row in rows}
 
 
 def _joined(entropy: dict[str, float]) -> str:

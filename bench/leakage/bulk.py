@@ -36,6 +36,8 @@ class Replicas:
     """The nodes with an offer, also all marked nodes, or the offers of an epoch that orders all nodes in one decision."""
     apart: bool = False
     """True for anti-affinity: no node takes a second replica."""
+    exact: bool = True
+    """False for keys that mark all nodes that tie."""
     candidates: int = 16
     own_demand: bool = True
 
@@ -74,7 +76,7 @@ class Replicas:
         going, decision = np.arange(draws), 0
         while len(going):
             marks, told = follow_ups.marks(going, left[going]), np.where(held[going] > 0, INFEASIBLE_LEVEL, scores[going])
-            keys = by_order(told, lots[going]) if self.sees == "order" else by_marks(told, marks, lots[going])
+            keys = by_order(told, lots[going]) if self.sees == "order" else by_marks(told, marks, lots[going], exact=self.exact)
             shown = np.isfinite(keys).sum(axis=1)
             taken, offered = fill(keys, fitting[going], left[going])
             held[going] += taken

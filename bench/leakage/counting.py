@@ -23,13 +23,18 @@ class Counting(Offered):
 
     seen: int = 16
     limited: bool = True
+    replicas: int = REPLICAS_PER_ROUND_MAX
 
     def channel(self, cluster: Cluster, asked: tuple[float, float]) -> Floats:
-        """Returns the outcomes: the target is marked and accepts each number of replicas, or it is unmarked."""
-        marked = super().channel(cluster, asked)[: self.candidates].sum(axis=0).clip(0, 1)
-        most = share_of(REPLICAS_PER_ROUND_MAX, self.marks if self.limited else 1)
+        """Returns the outcomes: the target is marked and accepts each number of replicas, or it is unmarked.
+
+        An unmarked target does not fit if fewer nodes are marked than were asked for, so that is an outcome of its own.
+        """
+        seen = np.split(super().channel(cluster, asked), [self.candidates, self.candidates + self.marks])
+        marked, *unmarked = (outcomes.sum(axis=0) for outcomes in seen)
+        most = share_of(self.replicas, self.marks if self.limited else 1)
         inside = (np.arange(POINTS) + 0.5) / POINTS
         points = [edges[:, None] + np.diff(edges, append=edges[-1] * LAST_STEP)[:, None] * inside for edges in cluster.edges]
         cpu, memory = (one // size for one, size in zip(points, asked, strict=True))
         accepted = np.minimum(np.minimum(cpu[:, None, :, None], memory[None, :, None, :]), most)
-        return np.stack([*(marked * (accepted == count).mean(axis=(2, 3)) for count in range(most + 1)), 1 - marked])
+        return np.stack([*(marked * (accepted == count).mean(axis=(2, 3)) for count in range(most + 1)), *unmarked])

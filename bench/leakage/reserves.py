@@ -19,8 +19,14 @@ PERCENTS = (5, RESERVE_PROPOSED_PERCENT, 20)
 WORKLOADS = (0, 1, 2, 3, 4, 6, 8, 24, 100, 1000)
 SHOWN = (8, 24, 1000)
 
-STRONGEST = (Counting(marks=16), Counting(marks=5, policy="Spread"))
-"""These coordinators count what each marked node accepts."""
+UNBOUND = Counting(marks=16, limited=False)
+"""This coordinator binds nothing, and offers 32 replicas that fill nodes to one node after the other, in a round each.
+
+Where ties are marked, one round does the same if all nodes name the same cost.
+"""
+
+STRONGEST = (Counting(marks=16), UNBOUND)
+"""These parties count what each marked node accepts. The first sees what any tenant sees of 32 replicas that are spread."""
 
 GAIN_MIN_BITS = 1e-4
 """A party stops asking when its best question promises less."""

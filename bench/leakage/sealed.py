@@ -21,9 +21,9 @@ SCORES = range(INFEASIBLE_LEVEL + 1)
 
 @dataclass(frozen=True, kw_only=True)
 class Offered(Rounds):
-    """The party sees ``seen`` of the marked nodes, which the coordinator draws by a lot that it keeps secret.
+    """The party sees ``seen`` of the best nodes, which are drawn by a lot that it does not know.
 
-    A tenant sees the nodes that run its replicas, and a committee member those that get an offer. The coordinator sees all.
+    Exact circuits draw ``marks`` of them, and no party sees more. Where ties are marked, the coordinator draws and sees all.
     """
 
     marks: int
@@ -31,7 +31,7 @@ class Offered(Rounds):
 
     def told(self, others: Floats) -> Floats:
         """(levels + 1, outcomes): how many other nodes are seen, first where the target is seen and then where it is not."""
-        chances = _chances(others, self.candidates - 1)
+        chances = chances_of(others, self.candidates - 1)
         return np.stack([_drawn(*self.results((target,), chances), self.seen) for target in SCORES])
 
     def results(self, first: tuple[int, ...], chances: Floats) -> tuple[Bools, Floats]:
@@ -45,16 +45,17 @@ class OwnMark(Offered):
     """The party's own node is one of the candidates, so the party also sees that node's mark.
 
     For each demand the node reports the level that reveals most, and shows or hides its mark, whichever reveals more.
+    That is so where ties are marked. An exact mark says only that the node was drawn, which the party sees anyway.
     """
 
     def told(self, others: Floats) -> Floats:
-        chances = _chances(others, self.candidates - 2)
+        chances = chances_of(others, self.candidates - 2)
         ways = [self._told_with(chances, level, shows=shows) for level in range(INFEASIBLE_LEVEL) for shows in (False, True)]
         return max(ways, key=lambda told: float(entropy(others @ told) - others @ entropy(told)))
 
     def told_with(self, others: Floats, level: int, *, shows: bool) -> Floats:
         """Returns the outcomes of :class:`Offered` three times: the own node is unmarked, marked and not drawn, or drawn."""
-        return self._told_with(_chances(others, self.candidates - 2), level, shows=shows)
+        return self._told_with(chances_of(others, self.candidates - 2), level, shows=shows)
 
     def _told_with(self, chances: Floats, level: int, *, shows: bool) -> Floats:
         rows = []
@@ -86,7 +87,7 @@ def _others(count: int) -> tuple[Ints, Ints, Floats]:
     return rows, counts, factorials[count] / factorials[counts].prod(axis=1)
 
 
-def _chances(others: Floats, count: int) -> Floats:
+def chances_of(others: Floats, count: int) -> Floats:
     """Returns how likely each row of :func:`_others` is."""
     _, counts, orders = _others(count)
     found: Floats = orders * np.exp(counts @ np.log(np.maximum(others, 1e-300)))

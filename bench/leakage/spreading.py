@@ -2,8 +2,8 @@
 
 A decision asks for one mark for each replica that is left. The coordinator offers a replica to one marked node of each
 organisation; a node of any but the largest has to be among the first of the lot for that. The next decision leaves out the
-organisations that have theirs, and is refused if too few nodes are left. With an organisation for each node, this is
-anti-affinity, where nobody is left out.
+organisations that have theirs, if enough nodes are left. Otherwise it asks all again, for offers to the largest
+organisations alone. With an organisation for each node, this is anti-affinity, where nobody is left out.
 """
 
 from dataclasses import dataclass
@@ -15,7 +15,8 @@ from bench.leakage.bulk import DRAWS, MARKS_APART
 from bench.leakage.model import Cluster
 from bench.packing.follow_ups import FollowUps
 from bench.packing.load import Floats, Ints
-from bench.packing.marks import marked
+from bench.packing.replicas import by_marks
+from veil.fhe.circuits.spec import MARKS_MAX
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 from veil.placement.rules.policies import APART
 from veil.wire.policy import MIN_CANDIDATES
@@ -61,19 +62,24 @@ class Spreading:
         served = np.zeros((draws, len(self.organisations)), bool)
         got, when, was_marked, first = np.zeros((4, draws), np.int64)
         follow_ups, going = FollowUps(APART, candidates=width, count=draws), np.arange(draws)
-        for decision in range(self.replicas):
+        rng, largest = np.random.default_rng(2), np.array(self.organisations) == max(self.organisations)
+        fewest = MIN_CANDIDATES if max(self.organisations) > 1 else 0
+        for decision in range(self.replicas + MARKS_MAX):
             left = self.replicas - served[going].sum(axis=1)
             marks = follow_ups.marks(going, left)
-            shown = marked(np.where(served[going][:, of], INFEASIBLE_LEVEL, scores[going]), marks)
-            taken = self.offered(np.where(shown, lots[going], np.inf), left)
+            out = served[going][:, of]
+            narrows = (~out).sum(axis=1, keepdims=True) >= fewest
+            told = np.where(out & narrows, INFEASIBLE_LEVEL, scores[going])
+            keys = by_marks(told, marks, rng.random(told.shape) if decision else lots)
+            shown, taken = np.isfinite(keys), self.offered(np.where(out | ~(narrows | largest[of]), np.inf, keys), left)
             rows, columns = np.nonzero(taken)
             served[going[rows], of[columns]] = True
             now = taken[:, : self.organisations[0]].any(axis=1)
             got[going[now]], when[going[now]] = np.where(taken[now, 0], TARGET, NEIGHBOUR), decision
             was_marked[going] |= shown[:, 0]
             first = first if decision else shown.sum(axis=1) - 1
-            has_company = (~served[going][:, of]).sum(axis=1) >= (MIN_CANDIDATES if max(self.organisations) > 1 else 0)
-            on = taken.any(axis=1) & (taken.sum(axis=1) < left) & has_company
+            may_ask = ((~served[going][:, of]).sum(axis=1) >= fewest) | (largest & ~served[going]).any(axis=1)
+            on = shown.any(axis=1) & (taken.sum(axis=1) < left) & may_ask
             follow_ups.note(going[on], marks[on], shown[on].sum(axis=1), taken[on], taken[on])
             if not len(going := going[on]):
                 break

@@ -92,9 +92,10 @@ class _Coordinator:
         return by_marks(scores, marks, lots) if self._naming == "marks" else by_order(scores, lots)
 
 
-def by_marks(scores: Ints, marks: Ints, lots: Floats) -> Floats:
-    """Returns keys that name the marked nodes, in the order of the coordinator's lot."""
-    return np.where(marked(scores, marks), lots, np.inf)
+def by_marks(scores: Ints, marks: Ints, lots: Floats, *, exact: bool = True) -> Floats:
+    """Returns keys that name the marked nodes in the order of a lot, which also breaks the ties of ``exact`` marks."""
+    keys = np.where(marked(scores, marks), lots, np.inf)
+    return np.where(keys.argsort(axis=1).argsort(axis=1) < marks[:, None], keys, np.inf) if exact else keys
 
 
 def by_order(scores: Ints, lots: Floats) -> Floats:

@@ -3,6 +3,8 @@
 The bounds are what it says today, and a little. `python -m bench.leakage` has the long run.
 """
 
+from functools import partial
+
 import numpy as np
 import pytest
 
@@ -10,13 +12,15 @@ from bench.leakage.__main__ import ALL_MARKED, ORGANISATIONS, PINNED, THREE
 from bench.leakage.bulk import Replicas, bulk
 from bench.leakage.counting import Counting
 from bench.leakage.model import Cluster, Rounds, Watcher, learn
+from bench.leakage.periods import measure_periods
 from bench.leakage.plot import BOTTOM, LEFT, RIGHT, TOP, plot
 from bench.leakage.reserves import PERCENTS, WORKLOADS, ReserveFigures, hidden, hidden_for_good, summary, table
 from bench.leakage.sealed import OwnMark
 from bench.leakage.searches import Search
 from bench.leakage.spreading import EACH_NODE, Spreading
 from bench.leakage.takeovers import Successor
-from bench.packing.load import Floats, Ints
+from bench.packing.load import Floats, Ints, history
+from bench.packing.replicas import by_marks
 from veil.placement.coordinator.offers import OffersApart
 from veil.placement.rules.apart import DomainRule, Tally
 from veil.placement.rules.policies import APART
@@ -127,13 +131,14 @@ class SeekingOut(Spreading):
 
 
 @pytest.mark.long
-def test_spreading_tells_no_more_than_anti_affinity(cluster: Cluster) -> None:
+def test_spreading_tells_no_more_than_anti_affinity(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     def bits(kind: type[Spreading], *organisations: int) -> float:
         return bulk(cluster, kind(replicas=3, organisations=organisations), every=EVERY)[1]
 
     most = 1.05 * bits(Spreading, *EACH_NODE)
     for organisations in ORGANISATIONS.values():
         assert bits(Spreading, *organisations) <= most, organisations
+    monkeypatch.setattr("bench.leakage.spreading.by_marks", partial(by_marks, exact=False))
     assert bits(SeekingOut, 1, 15) > most, "the bound would notice offers that seek out a node that is alone"
 
 
@@ -165,3 +170,10 @@ def test_json_table_and_plot_show_each_reserve() -> None:
     assert "| up to 10 % | 0.0 | 0.1 | 5.0 | 1.0 | 2.0 % |" in table(reserves)
     picture = plot(reserves, 5)
     assert picture.count(f'"{LEFT},{BOTTOM} ') == picture.count(f' {RIGHT},{TOP}"') == len(reserves)
+
+
+def test_rounding_in_time_hides_some_changes_at_a_price() -> None:
+    never, seldom = measure_periods(history(seeds=range(7, 8), nodes=8, jobs=400, resources=2), (1, 64), settled=100).values()
+    assert (never.starts_seen_pct, never.ends_seen_pct, never.less_placed_pct) == (100, 100, 0)
+    assert 0 < seldom.ends_seen_pct < seldom.starts_seen_pct < 100
+    assert seldom.less_placed_pct > 0

@@ -1,6 +1,6 @@
 """The models of sealed marks, held against the circuits' clear reference and the coordinator's own offers."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from itertools import combinations, product
 from math import prod
 
@@ -10,7 +10,8 @@ import pytest
 from click.testing import CliRunner
 
 from bench.leakage.bulk import ALL_PLACED, ONLY_MARKED, SOME_LEFT, Replicas
-from bench.leakage.model import Rounds
+from bench.leakage.members import KnownPlaces
+from bench.leakage.model import Rounds, entropy
 from bench.leakage.sealed import SCORES, Offered, OwnMark
 from bench.packing import several
 from bench.packing.load import history
@@ -67,6 +68,33 @@ def test_a_candidate_also_sees_its_own_mark(level: int, shows: bool) -> None:
     assert np.allclose(found, expected.reshape(len(SCORES), -1))
 
 
+def information(told: np.ndarray) -> float:
+    return float(entropy(LIKELY @ told) - LIKELY @ entropy(told))
+
+
+@pytest.mark.parametrize("marks", [1, 2, 3])
+def test_the_models_say_what_the_exact_circuits_reveal_with_and_without_the_places(marks: int) -> None:
+    spec = CircuitSpec("default", "top" if marks > 1 else "choose", 4, marks, exact=True)
+    outside, inside = np.zeros((len(SCORES), 2, 4)), defaultdict(lambda: np.zeros(len(SCORES)))
+    for scores, drawn in product(product(SCORES, repeat=4), range(4)):
+        *bits, none_fits = result_of(spec, scores, [], drawn)
+        bits, likely = [bit * (1 - none_fits) for bit in bits], prod(LIKELY[list(scores)]) / 16
+        for place, score in enumerate(scores):
+            outside[score, 1 - bits[place], sum(bits) - bits[place]] += likely / LIKELY[score]
+            inside[place, *bits][score] += likely / LIKELY[score]
+    assert np.allclose(Offered(candidates=4, marks=marks, seen=marks).told(LIKELY), outside.reshape(len(SCORES), -1))
+    known = information(np.stack(list(inside.values()), axis=1))
+    if marks == 1:
+        assert known < 1.01 * information(outside.reshape(len(SCORES), -1))
+    else:
+        assert known == pytest.approx(information(np.hstack(KnownPlaces(candidates=4, marks=marks, seen=marks).unmerged(LIKELY))))
+
+
+def test_merged_outcomes_reveal_nearly_as_much() -> None:
+    member = KnownPlaces(marks=3, seen=3)
+    assert information(member.told(LIKELY)) > 0.995 * information(np.hstack(member.unmerged(LIKELY)))
+
+
 def test_with_one_replica_a_member_sees_what_any_tenant_sees() -> None:
     member, tenant = Offered(marks=1, seen=1).told(LIKELY), Rounds().told(LIKELY)
     assert np.allclose(member[:, [0, 17, 16]], tenant, atol=1e-3)
@@ -92,10 +120,12 @@ def test_the_model_follows_a_workload_up_to_the_targets_turn() -> None:
     fitting = np.array([[4, 3, 0, 0], [4, 4, 0, 0], [0, 3, 0, 0], [4, 4, 0, 0]])
     lots = np.tile([0.9, 0.1, 0.5, 0.6], (4, 1))
     offered_one = ONLY_MARKED + 1
-    turn, decision, first = Replicas(replicas=4, candidates=4, sees="marks").turns(scores, fitting, lots)
+    turn, decision, first = Replicas(replicas=4, candidates=4, sees="marks", exact=False).turns(scores, fitting, lots)
     assert turn.tolist() == [offered_one, ALL_PLACED, SOME_LEFT, ONLY_MARKED]
     assert (decision.tolist(), first.tolist()) == ([1, 0, 1, 0], [1, 1, 1, 2])
-    turn, _, _ = Replicas(replicas=4, candidates=4).turns(scores, fitting, lots)
+    turn, _, _ = Replicas(replicas=4, candidates=4, sees="marks").turns(scores, fitting, lots)
+    assert turn[-1] == ALL_PLACED, "an exact mark has an offer"
+    turn, _, _ = Replicas(replicas=4, candidates=4, exact=False).turns(scores, fitting, lots)
     assert turn[-1] == ALL_PLACED, "only the coordinator sees a mark without an offer"
     _, decision, _ = Replicas(replicas=4, candidates=4, sees="order").turns(scores, fitting, lots)
     assert decision[0] == 0
@@ -112,5 +142,5 @@ def test_thirty_replicas_take_few_decisions_and_pack_like_an_order() -> None:
     assert done.exit_code == 0, done.output
     found = msgspec.json.decode(done.output)["30"]
     assert found["marks"]["mean_pct"] < found["order"]["mean_pct"] + 1
-    assert found["order"]["decisions"] < found["marks"]["decisions"] < 3
-    assert found["marks"]["decisions_p95"] <= 5
+    assert found["order"]["decisions"] < found["marks"]["decisions"] < 5
+    assert found["marks"]["decisions_p95"] <= 8

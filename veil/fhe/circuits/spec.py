@@ -56,7 +56,7 @@ MARKS_MAX = 5
 """A ``top`` asks for at most this many marks, or for all that fit."""
 
 EXACT_MIN = 4
-"""An exact circuit has at least this many places. Among fewer, the winners alone reveal nearly as much as all that tie."""
+"""An exact circuit has at least this many places. Among fewer, it would slow rounds down and hide little."""
 
 SKIPPED_MAX = 3
 """An exact ``top`` skips at most this many of the best candidates. More would hide no more from a member."""

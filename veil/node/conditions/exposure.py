@@ -17,12 +17,12 @@ from veil.types import Clock, Obj, ObjectId, PeerId
 log = logging.getLogger(__name__)
 
 ALL_BITS = 5.4
-ROUNDS = (1, 2, 3, 4, 6, 8, 24)
+ROUNDS = (1, 2, 24)
 KNOWN_BITS = {
-    0: (1.6, 2.7, 3.6, 4.4, 4.9, 4.9, 4.9, 5.4),
-    5: (1.9, 2.6, 3.1, 3.5, 3.7, 3.7, 3.7, 3.8),
-    10: (1.8, 2.3, 2.6, 2.9, 3.0, 3.1, 3.1, 3.1),
-    20: (1.6, 2.0, 2.2, 2.3, 2.4, 2.4, 2.4, 2.4),
+    0: (3.4, 4.7, 4.9, 5.4),
+    5: (3.1, 3.6, 3.7, 3.8),
+    10: (2.6, 3.0, 3.1, 3.1),
+    20: (2.1, 2.3, 2.4, 2.4),
 }
 """By the reserve's percent: the bits of free memory that are known after ROUNDS, and last the most that can ever be known.
 

@@ -11,7 +11,7 @@ import pytest
 from msgspec import structs
 
 from tests.seeds import seed_or
-from tests.unit.fhe.circuits.test_programs import ClearLookUps
+from tests.unit.fhe.circuits.clear_look_ups import ClearLookUps
 from veil.ceremony.keyplan import ENCODING, KeyPlan
 from veil.errors import ConfigInvalid
 from veil.fhe.circuits import clear, keyset, programs

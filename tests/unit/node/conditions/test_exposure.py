@@ -29,7 +29,7 @@ def rows(exposure: Exposure) -> list[tuple[int, float]]:
 
 def test_estimates_round_against_the_node() -> None:
     assert known_bits(0, 0) == 0
-    assert known_bits(4, 0) < known_bits(5, 0) == known_bits(6, 0)
+    assert known_bits(2, 0) < known_bits(3, 0) == known_bits(24, 0)
     assert known_bits(10**6, 4) == ALL_BITS > known_bits(10**6, 19) == KNOWN_BITS[10][-1]
 
 
