@@ -27,7 +27,7 @@ from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
 from veil.errors import ConfigInvalid, FheUnavailable
 from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, Parameters, Profile, circuits_of, lookups
+from veil.fhe.circuits.spec import EVERY_SIZE_MAX, CircuitSpec, Parameters, Profile, circuits_of, lookups, made_exact
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encoding import Encoding, default_encoding
@@ -42,7 +42,7 @@ SEED = 2026
 GIB = 1 << 30
 NODE = Figures(cpu_milli=16_000, memory_bytes=64 * GIB, disk_bytes=1024 * GIB, gpu_count=4)
 NODES_MIN, NODES_MAX = 2, 64
-SIZES: tuple[int, ...] = (*range(2, EXACT_MAX + 1), 16, 32, 64)
+SIZES: tuple[int, ...] = (*range(2, EVERY_SIZE_MAX + 1), 16, 32, 64)
 """Of circuits, as epochs have them: a round takes the smallest with a place for every node, and pads."""
 RESOURCES = (2, 3, 4)
 ROUNDS = 5
@@ -157,7 +157,7 @@ class Bench:
                 checked_ms.append(checking_ms)
             sizes |= {len(vector) for vector in telemetry}
             tables = [self._encoding.table(figures, score) for figures, score in zip(free, scores, strict=True)]
-            wrong += not bits == again == clear.reference(spec, tables, self._encoding.slots(demand))
+            wrong += bits != again or tuple(bits) not in clear.references(spec, tables, self._encoding.slots(demand))
         middle = statistics.median
         (size,) = sizes
         return Decisions(middle(wall_s), middle(cpu_s), middle(encrypt_ms), middle(decrypt_ms), middle(checked_ms), wrong, size)
@@ -210,7 +210,7 @@ def several(nodes: int, replicas: int, profile: Profile) -> tuple[CircuitSpec, C
     places = _places(nodes)
     marks = places if replicas >= nodes else replicas
     tops = [spec for spec in circuits_of((), (places,), sealed=True) if spec.marks <= marks]
-    return tops[-1], circuits_of((profile,), (places,))[-1]
+    return made_exact(tops[-1]), circuits_of((profile,), (places,))[-1]
 
 
 async def compare(nodes: int, replicas: int, resources: int, profile: Profile, parameters: Parameters, rounds: int) -> Comparison:

@@ -30,6 +30,8 @@ def pages() -> dict[str, list[str]]:
 
 def look_ups() -> str:
     circuits: dict[str, Callable[[int], CircuitSpec]] = {
+        "exact choose": lambda size: CircuitSpec("default", "choose", size, exact=True),
+        "exact top, 3 marks": lambda size: CircuitSpec("default", "top", size, 3, exact=True),
         "`default`, choose": lambda size: CircuitSpec("default", "choose", size),
         "`precise`, choose": lambda size: CircuitSpec("precise", "choose", size),
         "top, 3 marks": lambda size: CircuitSpec("default", "top", size, 3),

@@ -161,7 +161,8 @@ class FakeEvaluator:
             )
         slots = _slots(demand, self.epoch)
         tables = [None if vector is None else list(_open(vector, TELEMETRY, self.epoch, SLOTS)) for vector in telemetry]
-        bits = clear.reference(spec, tables, [slot for slot in slots if slot < SLOTS])
+        drawn = hashlib.sha256(b"".join(filter(None, telemetry))).digest()[0]
+        bits = clear.reference(spec, tables, [slot for slot in slots if slot < SLOTS], drawn)
         seed = hashlib.sha256(repr((circuit, demand, list(telemetry), self.other_class)).encode()).digest()[:16]
         result = _HEADER.pack(_MAGIC, RESULT, self.epoch, seed) + bytes(bits)
         self.evaluations += 1

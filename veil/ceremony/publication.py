@@ -59,7 +59,7 @@ def blobs_of(epoch: KeyEpoch) -> list[Digest]:
 
 def circuits_named(epoch: KeyEpoch) -> tuple[CircuitSpec, ...]:
     """The release's circuits that the epoch names. Raises Untrusted if it names none, or one that this release lacks."""
-    specs = tuple(CircuitSpec(one.profile, one.shape, one.candidates, one.marks) for one in epoch.circuits)
+    specs = tuple(CircuitSpec(one.profile, one.shape, one.candidates, one.marks, one.exact) for one in epoch.circuits)
     hint = "update Veil, or ask an administrator of the cluster to publish a new epoch"
     if not specs or [spec.name for spec in specs] != [one.name for one in epoch.circuits]:
         raise Untrusted(f"epoch {epoch.epoch} names no circuit, or gives one the name of another", hint=hint)

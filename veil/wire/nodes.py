@@ -192,6 +192,11 @@ class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
         """Returns how many marks the circuit asks for; ``candidates`` of them mean all that fit."""
         return marks_of(self.shape, self.name)
 
+    @property
+    def exact(self) -> bool:
+        """True if ties make no further marks. The name says so, because nodes before 0.8.0 accept any first word there."""
+        return self.name.startswith("exact-")
+
 
 class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     """Holds everything public about one epoch; its digest is on chain, itself and what it names are blobs."""
