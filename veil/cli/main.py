@@ -54,6 +54,13 @@ SECTIONS = {
         "audit": ("registry.audit", "check that a placement was correct"),
         "ui": ("ui", "open the console in a browser"),
     },
+    "Found a cluster": {
+        "found": ("founding.found", "found a cluster on this machine"),
+        "invite": ("founding.invite", "invite an organisation or a machine"),
+        "join": ("founding.join", "join a cluster with an invitation"),
+        "approve": ("founding.approve", "admit a joiner by its six words"),
+        "status": ("founding.status", "show the cluster, and who has to act"),
+    },
     "Run a node": {
         "node": ("nodes.node", "set up, run, register and retire a node"),
         "image": ("nodes.image", "load container images into a node"),

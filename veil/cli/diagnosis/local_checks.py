@@ -53,7 +53,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     yield from _keys(settings)
     yield from _journal(settings)
     yield from asyncio.run(_chain(settings, now_s))
-    yield from _runtime(settings)
+    yield from runtime_findings(settings)
     yield from route_checks.findings(settings)
     yield _evaluator()
 
@@ -187,7 +187,8 @@ def _age(age_s: float) -> CheckResult:
     return CheckResult("clock", Level.OK, "the newest block is fresh by this machine's clock")
 
 
-def _runtime(settings: NodeSettings) -> Iterator[CheckResult]:
+def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
+    """Yields whether the container runtime can be reached."""
     if settings.runtime == "process":
         yield CheckResult("runtime", Level.WARN, "the driver process isolates nothing", "use containerd in production")
         return

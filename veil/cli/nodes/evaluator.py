@@ -29,10 +29,15 @@ def install() -> None:
     if not installed.missing():
         click.echo("the evaluator is already installed", err=True)
         return
+    install_evaluator()
+
+
+def install_evaluator() -> None:
+    """Installs it, and prints the installer's words to standard error. Raises ConfigInvalid, Unavailable."""
     installed.check_python(sys.version_info[:2])
     command = installing(sys.executable, has_pip=importlib.util.find_spec("pip") is not None)
     click.echo(f"$ {' '.join(command)}", err=True)
-    if subprocesses.run(command, env=os.environ, check=False).returncode:
+    if subprocesses.run(command, env=os.environ, stdout=sys.__stderr__, check=False).returncode:
         raise Unavailable("the installation failed: see the output above", hint="you can safely run the command again")
     proof = [sys.executable, "-c", "import veil.fhe.evaluation.epoch_circuits, veil.fhe.concrete_import"]
     if subprocesses.run(proof, env=os.environ, check=False).returncode:

@@ -51,12 +51,8 @@ def init(
 
     The command then prints the account that needs ether, and the next steps.
     """
-    from veil.cli.diagnosis.route_checks import free_subnet
-
     values = {
-        "VEIL_NETWORK_SUBNET": str(free_subnet()),
-        "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
-        "VEIL_STRANGERS_AS_ROOT": "no",
+        **first_settings(address),
         **_settings_in(registry),
         "VEIL_NODE_NAME": name or _machine_name(),
         **({"VEIL_OPERATOR_KEYSTORE": str(keystore)} if keystore else {}),
@@ -74,13 +70,25 @@ def init(
     steps = [
         f"send ether to {fields['account']}: it pays for the node's transactions",
         *(f"in {fields['settings']}, {line}" for line in _wrong(directory)),
-        *_about_strangers(directory),
+        *about_strangers(directory),
         f"veil node register --dir {directory}",
         f"have an administrator approve it: veil node approve {fields['peer']}",
         "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
     ]
     click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
     _propose_reserve(directory)
+
+
+def first_settings(address: str | None) -> dict[str, str]:
+    """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
+    from veil.cli.diagnosis.route_checks import free_subnet
+
+    return {
+        "VEIL_NETWORK_SUBNET": str(free_subnet()),
+        "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
+        "VEIL_STRANGERS_AS_ROOT": "no",
+        **_addresses(address),
+    }
 
 
 def _propose_reserve(directory: Path) -> None:
@@ -96,7 +104,7 @@ def _propose_reserve(directory: Path) -> None:
         )
 
 
-def _about_strangers(directory: Path) -> list[str]:
+def about_strangers(directory: Path) -> list[str]:
     """Returns the operator's choice, if this kernel will keep other organisations' workloads from the node."""
     from veil.cli.diagnosis.kernels import kernel_advice
     from veil.config import load_settings

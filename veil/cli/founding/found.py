@@ -1,0 +1,112 @@
+"""Implements `veil found`: this machine becomes the first member of a new cluster."""
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.examples import examples
+from veil.cli.founding.questions import answer, ask_address, ask_share, machine_options, refuse_changes
+from veil.cli.registry.administration import output_option
+
+if TYPE_CHECKING:
+    from veil.cli.founding.machine import NewMachine
+
+FOUNDERS = click.IntRange(2, 5)
+PLANS = click.Choice(["small", "standard"])
+SIZES = "small for nodes of up to 8 cores, standard for up to 64"
+
+
+# Many arguments: click passes one for each option.
+@click.command(epilog=examples({"found a cluster": "veil found research --organisation clinic --address veil.clinic.example"}))
+@click.argument("cluster", required=False)
+@click.option("--organisation", help="your organisation's name, which is also that of its namespace")
+@click.option("--founders", type=FOUNDERS, help="how many organisations make the first keys (default: 3)")
+@click.option("--plan", type=PLANS, help=f"the sizes of the keys: {SIZES} (default: standard)")
+@machine_options
+@output_option
+def found(
+    cluster: str | None,
+    organisation: str | None,
+    founders: int | None,
+    plan: str | None,
+    address: str | None,
+    share: int | None,
+    rpc: str | None,
+    no_systemd: bool,
+    directory: Path,
+    output: str,
+) -> None:
+    """Found the cluster CLUSTER, with this machine as its first member.
+
+    The command asks for what is missing, checks the machine, starts a chain and the node as services, and makes a namespace and
+    a kubeconfig. Run it again after an interruption. Then invite the other founders with `veil invite`.
+    """
+    from veil.chain.organisation_names import name_word
+    from veil.cli.founding.machine import NewMachine
+    from veil.cli.founding.report import print_report
+    from veil.errors import ConfigInvalid
+    from veil.founding.answers import OperatorAnswers, read_answers
+    from veil.founding.invitation import Charter
+    from veil.wire.names import is_node_name
+
+    if (answers := read_answers(directory)) is None:
+        if not is_node_name(cluster := answer(cluster, "CLUSTER", "The cluster's name")):
+            raise ConfigInvalid(f"{cluster!r} cannot be a cluster's name", hint="use small letters, digits and dashes")
+        name_word(organisation := answer(organisation, "--organisation", "Your organisation's name"))
+        charter = Charter(
+            cluster=cluster,
+            founders=answer(founders, "--founders", "How many organisations found it", default=3, kind=FOUNDERS),
+            plan=answer(plan, "--plan", f"The keys' sizes: {SIZES}", default="standard", kind=PLANS),
+        )
+        answers = OperatorAnswers(charter, organisation, ask_address(address), ask_share(share), rpc or "")
+    elif answers.line is not None:
+        raise ConfigInvalid(f"{directory} has joined {answers.charter.cluster}", hint="run `veil join`, or name a new --dir")
+    given = {
+        "CLUSTER": (cluster, answers.charter.cluster),
+        "--organisation": (organisation, answers.name),
+        "--founders": (founders, answers.charter.founders),
+        "--plan": (plan, answers.charter.plan),
+        "--address": (address and ask_address(address), answers.address),
+        "--share": (share, answers.share_percent),
+        "--rpc": (rpc, answers.rpc),
+    }
+    refuse_changes(directory, given)
+    asyncio.run(_found(NewMachine(directory, answers, no_systemd=no_systemd)))
+    print_report(directory, output)
+
+
+async def _found(machine: "NewMachine") -> None:
+    from veil.cli.founding.machine import ask_chain
+
+    if machine.answers.rpc:
+        await ask_chain(machine.answers.rpc, "eth_chainId")  # before a mistyped one is stored
+    machine.prepare()
+    if not machine.answers.organisation:
+        await _deploy(machine)
+    elif not machine.answers.rpc:
+        await machine.start_chain()
+    await machine.start_node()
+    machine.say_how_to_go_on()
+
+
+async def _deploy(machine: "NewMachine") -> None:
+    from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
+    from veil.chain.transactions.signer import LocalSigner
+    from veil.founding.answers import key_file
+    from veil.members_chain.founding import make_genesis, prepare
+
+    directory, answers = machine.directory, machine.answers
+    deployer = LocalSigner.load(key_file(directory, "deployer.key"))
+    founder = Founder(name=answers.name, identity=machine.identity, account=machine.account.address)
+    if rpc := answers.rpc:
+        await machine.await_ether(deployer.address, FOUNDING_GAS)
+    else:
+        funded = (deployer.address, founder.account)
+        genesis = make_genesis(directory, answers.charter.cluster, registry_address(deployer.address), funded)
+        rpc = prepare(directory, genesis, answers.address)
+        await machine.start_chain()
+    with machine.steps.step("the registry is deployed, and only the members' votes govern it"):
+        made = await found_registry(rpc.replace(",", " ").split(), deployer, founder, finality=None if answers.rpc else "latest")
+    machine.become_member(answers.name, rpc, made.registry, made.block)

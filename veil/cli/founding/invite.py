@@ -1,0 +1,106 @@
+"""Implements `veil invite`: a member opens an invitation, and gets the line to send."""
+
+import asyncio
+import os
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.connection import parse_duration
+from veil.cli.examples import examples
+from veil.cli.founding.questions import directory_option
+from veil.cli.output import dump, progress
+from veil.cli.registry.administration import output_option
+from veil.errors import ConfigInvalid, Conflict, NotFound
+from veil.types import rfc3339
+
+if TYPE_CHECKING:
+    from veil.founding.invitation import InvitationLine
+
+
+# Many arguments: click passes one for each option.
+@click.command(epilog=examples({"invite an organisation": "veil invite lab", "add your own machine": "veil invite gpu-1 --node"}))
+@click.argument("name", required=False)
+@click.option("--node", is_flag=True, help="invite a further machine of your own organisation")
+@click.option("--witness", is_flag=True, help="invite a machine that only validates the chain")
+@click.option("--expires", default="168h", show_default=True, help="how long the invitation lasts; 30 days at most")
+@click.option("--list", "lists", is_flag=True, help="list the open invitations of all members")
+@click.option("--revoke", is_flag=True, help="end your invitation of NAME")
+@directory_option
+@output_option
+def invite(name: str | None, node: bool, witness: bool, expires: str, lists: bool, revoke: bool, directory: Path, output: str) -> None:
+    """Invite the organisation NAME, and print the line that it joins with.
+
+    Send the line by mail. It lets one machine ask, and admits nobody. Repeating the command prints the same line.
+    """
+    from veil.cli.founding.council import print_invitations
+    from veil.founding.reception import PORT
+
+    if node + witness + lists + revoke > 1 or bool(name) == lists:
+        raise click.UsageError("Give a NAME with at most one of --node, --witness and --revoke, or give only --list.")
+    if name is None:
+        asyncio.run(print_invitations(directory, output))
+    elif revoke:
+        asyncio.run(_revoke(directory, name))
+        click.echo(dump({"name": name, "state": "Revoked"}, "json") if output == "json" else f"invitation/{name} revoked")
+    else:
+        kind, expiry_s = "node" if node else "witness" if witness else "organisation", time.time() + parse_duration(expires)
+        with progress(f"inviting {name}"):
+            line = asyncio.run(_invite(directory, name, kind, int(expiry_s)))
+        fields = {"name": name, "kind": kind, "invitation": line.text, "expires": rfc3339(line.expiry_s)}
+        click.echo(dump(fields, "json") if output == "json" else f"veil join {line.text}")
+        click.echo(f"send this line to {name}. It lasts until {fields['expires']}, and needs port {PORT} of {line.host}", err=True)
+        click.echo(f"when they call you with six words: veil approve {name}", err=True)
+
+
+async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "InvitationLine":
+    from veil.chain.organisation_names import name_word
+    from veil.chain.organisations.requests import JoinKind
+    from veil.cli.founding.council import own_cluster
+    from veil.client.blocking import BlockingClient, unix_config
+    from veil.client.kinds import CORE_NAMESPACES
+    from veil.founding.invitation import InvitationLine, keep_line, kept_lines
+    from veil.identity import Identity
+    from veil.services.carrier.encryption import certificate_of
+    from veil.wire.codec import sha256
+
+    name_word(name)
+    async with own_cluster(directory) as (answers, chain, council, genesis):
+        if kind == JoinKind.WITNESS and not genesis:
+            raise ConfigInvalid("this cluster uses an outside chain, which needs no witness", hint="leave out --witness")
+        with BlockingClient(unix_config(directory / "api.sock")) as client:  # the node has to run: it takes the request
+            if client.find(CORE_NAMESPACES, name) and kind == JoinKind.ORGANISATION:
+                raise Conflict(f"a namespace is called {name} already", hint="invite the organisation under another name")
+        still_open = {one.ticket for one in await council.invitations()}
+        for line in kept_lines(directory, time.time()):
+            if (line.name, line.kind, line.genesis) == (name, kind, genesis) and line.ticket.address in still_open:
+                return line
+        line = InvitationLine(
+            charter=answers.charter,
+            name=name,
+            kind=JoinKind(kind),
+            chain_id=chain.chain_id,
+            registry=chain.registry,
+            genesis=genesis,
+            host=answers.address,
+            certificate=sha256(certificate_of(Identity.load(directory / "peer.key"))),
+            ticket_key=os.urandom(32),
+            expiry_s=expiry_s,
+        )
+        keep_line(directory, line)
+        await council.invite(name, line.kind, line.ticket.address, expiry_s)
+        return line
+
+
+async def _revoke(directory: Path, name: str) -> None:
+    from veil.cli.founding.council import own_cluster
+
+    async with own_cluster(directory) as (_, chain, council, _):
+        own = await council.voter_of(chain.operator)
+        tickets = [one.ticket for one in await council.invitations() if (one.name, one.inviter) == (name, own)]
+        if not tickets:
+            raise NotFound(f"your organisation has no open invitation of {name}", hint="`veil invite --list` shows all")
+        for ticket in tickets:
+            await council.revoke(ticket)

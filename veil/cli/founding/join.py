@@ -1,0 +1,135 @@
+"""Implements `veil join`: an invited machine asks, waits for the members' approvals, and becomes a member."""
+
+import asyncio
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.examples import examples
+from veil.cli.founding.questions import answer, ask_address, ask_share, is_attended, machine_options, refuse_changes
+from veil.cli.registry.administration import output_option
+from veil.errors import ConfigInvalid, DigestMismatch, Refused
+from veil.types import Address, PeerId, rfc3339
+
+if TYPE_CHECKING:
+    from veil.cli.founding.machine import NewMachine
+    from veil.founding.invitation import InvitationLine
+    from veil.founding.reception import JoinProgress
+
+CONFIRM = "Has a member whom you know told you by telephone that the six words matched?"
+
+
+# Many arguments: click passes one for each option.
+@click.command(epilog=examples({"join with the line from the mail": "veil join veil1… --address veil.lab.example"}))
+@click.argument("invitation", nargs=-1)
+@click.option("--yes", is_flag=True, help="do not ask whether the words matched: you trust the way by which the invitation came")
+@machine_options
+@output_option
+def join(
+    invitation: tuple[str, ...],
+    yes: bool,
+    address: str | None,
+    share: int | None,
+    rpc: str | None,
+    no_systemd: bool,
+    directory: Path,
+    output: str,
+) -> None:
+    """Join a cluster with the line that `veil invite` printed.
+
+    The command checks the machine, sends a request and prints six words. Read them to the members by telephone, who type them
+    into `veil approve`. The command then starts the services. Run it again after an interruption.
+    """
+    from veil.cli.founding.machine import NewMachine
+    from veil.cli.founding.report import print_report
+    from veil.founding.answers import OperatorAnswers, read_answers
+    from veil.founding.invitation import parse_line
+
+    line = parse_line("".join(invitation)) if invitation else None
+    if (answers := read_answers(directory)) is None:
+        line = line or parse_line(answer(None, "INVITATION", "The line from the inviter's mail"))
+        _check_expiry(line)
+        if line.genesis and rpc:
+            raise ConfigInvalid(f"the members of {line.charter.cluster} run their own chain", hint="leave out --rpc")
+        rpc = "" if line.genesis else answer(rpc, "--rpc", f"Your endpoint of the chain with the id {line.chain_id}")
+        percent = (share or 100) if line.kind == "witness" else ask_share(share)
+        answers = OperatorAnswers(line.charter, line.name, ask_address(address), percent, rpc, line)
+    if answers.line is None:
+        raise ConfigInvalid(f"{directory} has founded {answers.charter.cluster}", hint="run `veil found`, or name a new --dir")
+    given = {
+        "INVITATION": (line, answers.line),
+        "--address": (address and ask_address(address), answers.address),
+        "--share": (share, answers.share_percent),
+        "--rpc": (rpc, answers.rpc),
+    }
+    refuse_changes(directory, given)
+    if not (yes or is_attended() or answers.organisation):
+        raise ConfigInvalid("there is no terminal on which to confirm the six words", hint="use a terminal, or give --yes")
+    asyncio.run(_join(NewMachine(directory, answers, no_systemd=no_systemd), answers.line, is_confirmed=yes))
+    print_report(directory, output)
+
+
+def _check_expiry(line: "InvitationLine") -> None:
+    from veil.founding.reception import ASK_AGAIN
+
+    if line.expiry_s < time.time():
+        raise Refused(f"the invitation expired at {rfc3339(line.expiry_s)}", hint=ASK_AGAIN)
+
+
+async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: bool) -> None:
+    from veil.cli.founding.machine import ask_chain
+    from veil.cli.founding.report import cluster_report
+
+    rpc = machine.answers.rpc
+    if rpc and (chain_id := await ask_chain(rpc, "eth_chainId")) != line.chain_id:
+        raise ConfigInvalid(f"--rpc leads to the chain {chain_id}", hint=f"name an endpoint of the chain {line.chain_id}")
+    machine.prepare()
+    if not machine.answers.organisation:
+        admitted = await _await_approvals(machine, line)
+        if not (is_confirmed or click.confirm(CONFIRM, err=True)):
+            raise Refused("nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`")
+        organisation = admitted.inviter if line.kind == "node" else line.name
+        machine.become_member(organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), admitted.block)
+    if not rpc:
+        await machine.start_chain()
+    if line.kind != "witness":
+        await machine.start_node()
+        if len((await cluster_report(machine.directory))["organisations"]) >= line.charter.founders:
+            await machine.await_conditions("the node has the keys that the members made together", "KeysReady")
+    machine.say_how_to_go_on()
+
+
+async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
+    from veil.chain.organisations.requests import sign_request
+    from veil.founding.reception import ask_inviter
+    from veil.founding.words import six_words
+
+    note, host = machine.steps.note, machine.answers.address
+    request = await sign_request(line.terms, ticket=line.ticket, identity=machine.identity, account=machine.account, host=host)
+    progress: JoinProgress | None = None
+
+    async def lack() -> str:
+        nonlocal progress
+        _check_expiry(line)
+        before, progress = progress, await ask_inviter(line, request)
+        if before is None:
+            note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
+            note(f"members: {', '.join(progress.organisations)}")
+            note("call them, and read out the six words for their `veil approve`")
+            note(f"words: {' '.join(six_words(line.charter, line.genesis, request.digest(line.terms)))}", style="bold")
+        return "" if progress.is_admitted else f"{progress.approvals} of {progress.needed} approvals"
+
+    await machine.until("the members have approved", lack, "call the inviter", at_once=True)
+    assert progress is not None
+    return progress
+
+
+def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admitted: "JoinProgress") -> str:
+    from veil.members_chain.founding import prepare
+    from veil.members_chain.rules.genesis import Genesis
+
+    if (genesis := Genesis.from_bytes(admitted.genesis)).digest != line.genesis:
+        raise DigestMismatch("the inviter's chain is not the one in the invitation", hint="call the inviter")
+    return prepare(machine.directory, genesis, machine.answers.address, [(PeerId(admitted.peer), line.host)])

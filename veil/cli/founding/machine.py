@@ -1,0 +1,236 @@
+"""Takes a machine through the steps that `veil found` and `veil join` share. Each step does only what is still missing."""
+
+import asyncio
+import os
+import shutil
+import socket
+import sys
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from msgspec import structs
+
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.governance.deploy import NOWHERE
+from veil.chain.organisations.requests import JoinKind
+from veil.chain.transactions.signer import LocalSigner
+from veil.cli.diagnosis.local_checks import runtime_findings
+from veil.cli.diagnosis.node_checks import Level
+from veil.cli.founding.report import own_node, unmet
+from veil.cli.nodes import init
+from veil.cli.nodes.evaluator import install_evaluator
+from veil.cli.registry.values import ether
+from veil.client import kubeconfig
+from veil.client.blocking import BlockingClient, unix_config
+from veil.client.kinds import CORE_NAMESPACES, NODES
+from veil.config import ENV_FILE, load_settings, settings_by_variable
+from veil.dev.steps import Steps
+from veil.durable import replace_file
+from veil.errors import ConfigInvalid, DeadlineExceeded, Unavailable
+from veil.fhe.evaluation import installed
+from veil.founding import reception
+from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
+from veil.founding.services import DetachedServices, SystemdServices, has_systemd
+from veil.identity import Identity, peer_id_text
+from veil.members_chain import files
+from veil.members_chain.programs.install import install_programs, missing_programs
+from veil.members_chain.status import chain_status
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.types import Address
+
+POLL_S = 1.0
+NOTE_S = 10.0
+"""A wait says what it is for when that has changed, at most this often."""
+
+PATIENCE_S = 1800.0
+"""How long a wait may stay the same."""
+
+DISK_MIN_GIB = 5
+NODE_GAS = 5_000_000
+"""On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
+
+
+class NewMachine:
+    """Sets up the machine whose operator gave ``answers``. Methods raise VeilError and OSError."""
+
+    def __init__(self, directory: Path, answers: OperatorAnswers, *, no_systemd: bool) -> None:
+        self.directory = directory
+        self.answers = answers
+        self.steps = Steps()
+        self.kind = answers.line.kind if answers.line else JoinKind.ORGANISATION
+        self._services = SystemdServices(directory) if has_systemd() and not no_systemd else DetachedServices(directory)
+
+    @property
+    def identity(self) -> Identity:
+        return Identity.load(key_file(self.directory, "peer.key"))
+
+    @property
+    def account(self) -> LocalSigner:
+        return LocalSigner.load(key_file(self.directory, "operator.key"))
+
+    def prepare(self) -> None:
+        """Checks the machine, installs what it lacks, and only then stores the answers."""
+        with self.steps.step("this machine has what a member needs"):
+            self._services.check()
+            if lacks := list(self._lacks()):
+                raise ConfigInvalid("\n".join(lacks), hint="mend that, and run the command again")
+        if self.kind is JoinKind.ORGANISATION and installed.missing():
+            install_evaluator()
+        if not self.answers.rpc and missing_programs():
+            with self.steps.step("geth and CometBFT are installed"):
+                install_programs(self.steps.note)
+        write_answers(self.directory, self.answers)
+        self.directory.chmod(0o700)
+
+    def _lacks(self) -> Iterator[str]:
+        if not (self.directory / FILE).exists():
+            if any(not path.name.startswith((".", "lost+found", "claims")) for path in self.directory.glob("*")):
+                yield f"{self.directory} is not empty: name a new --dir"
+            yield from (f"another program listens on port {port}" for port in self._ports() if _is_taken(port))
+        nearest = next(path for path in (self.directory, *self.directory.parents) if path.exists())
+        if not os.access(nearest, os.W_OK):
+            yield f"you may not write in {nearest}: run this as root"
+        if self.answers.organisation:
+            return
+        if shutil.disk_usage(nearest).free < DISK_MIN_GIB << 30:
+            yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
+        settings = load_settings(self.directory, self._settings(self.answers.rpc or "http://127.0.0.1", NOWHERE, 0))
+        if settings.operator_keystore:
+            yield "VEIL_OPERATOR_KEYSTORE is set, and this command makes an account of its own: unset it"
+        if self.kind is not JoinKind.WITNESS:
+            yield from (f"{one.said}: {one.todo}" for one in runtime_findings(settings) if one.level is Level.FAIL)
+        if self.kind is JoinKind.ORGANISATION:
+            installed.check_python(sys.version_info[:2])
+
+    def _ports(self) -> Iterator[int]:
+        if self.kind is not JoinKind.WITNESS:
+            yield from (init.PORT, init.SERVICES_PORT, reception.PORT)
+        if not self.answers.rpc:
+            yield from (files.PORT, files.RPC_PORT)
+
+    def _settings(self, rpc: str, registry: Address, block: int) -> dict[str, str]:
+        """Settings in the environment are written down too: a service would not see them."""
+        return {
+            **init.first_settings(self.answers.address),
+            "VEIL_NODE_NAME": self.answers.name,
+            "VEIL_CAPACITY_SHARE": str(self.answers.share_percent / 100),
+            **{name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys()},
+            "VEIL_CHAIN_RPC": rpc,
+            "VEIL_CONTRACT_ADDRESS": registry,
+            "VEIL_CONTRACT_BLOCK": str(block),
+        }
+
+    def become_member(self, organisation: str, rpc: str, registry: Address, block: int) -> None:
+        """Writes the node's settings and its consent to keys. The answers come last: they say that the rest is there."""
+        if self.kind is not JoinKind.WITNESS:
+            replace_file(self.directory / ENV_FILE, init.settings_text(self._settings(rpc, registry, block)).encode())
+            ConsentFiles(self.directory).follow_members(self.answers.charter.plan, self.answers.charter.founders)
+        self.answers = structs.replace(self.answers, organisation=organisation)
+        write_answers(self.directory, self.answers)
+
+    async def start_chain(self) -> None:
+        async def lack() -> str:
+            status = await chain_status(self.directory)
+            if status.catching_up or status.is_stopped:
+                return f"at block {status.height}, connected to {status.peers} members on port {files.PORT}"
+            await ask_chain(files.ChainFiles(self.directory).read_address().rpc_url, "eth_chainId")
+            return ""
+
+        await self._services.start("chain")
+        await self.until("the members' chain runs here", lack, self._services.log_hint("chain"))
+
+    async def await_ether(self, account: Address, gas: int) -> None:
+        """Waits until an account on an outside chain can pay for ``gas``, or has sent something."""
+        rpc = self.answers.rpc
+        wanted = 2 * gas * await ask_chain(rpc, "eth_gasPrice")
+
+        async def lack() -> str:
+            has_begun = await ask_chain(rpc, "eth_getTransactionCount", account, "latest")
+            is_paid = has_begun or await ask_chain(rpc, "eth_getBalance", account, "latest") >= wanted
+            return "" if is_paid else f"send {ether(wanted)} or more to {account}"
+
+        await self.until(f"{account} has ether", lack, "send it", at_once=True)
+
+    async def start_node(self) -> None:
+        """Starts the node, and gives its organisation a namespace and a kubeconfig."""
+        if self.answers.rpc:
+            await self.await_ether(self.account.address, NODE_GAS)
+        await self._services.start("node")
+        await self.await_conditions("the node runs", "ChainSynced", "Registered", "Funded", "RuntimeReady")
+        if not (path := self.directory / "kubeconfig").exists():
+            with self.steps.step(f"namespace {self.answers.organisation}, and a kubeconfig for it"):
+                if self.kind is JoinKind.ORGANISATION:
+                    self._make_namespace()
+                config = replace(kubeconfig.load(self.directory / "api" / "kubeconfig"), namespace=self.answers.organisation)
+                replace_file(path, kubeconfig.dump({self.answers.charter.cluster: config}, self.answers.charter.cluster).encode())
+
+    def _make_namespace(self) -> None:
+        name, peer = self.answers.organisation, peer_id_text(self.identity.peer_id)
+        wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}, "spec": {"homePeers": [peer]}}
+        with self._client() as client:
+            client.apply(CORE_NAMESPACES, wanted)
+
+    async def await_conditions(self, what: str, *kinds: str) -> None:
+        async def lack() -> str:
+            with self._client() as client:
+                node = own_node(client.list(NODES)["items"])
+            return "; ".join(unmet(node, kinds)) if node else "it starts"
+
+        await self.until(what, lack, self._services.log_hint("node"))
+
+    def _client(self) -> BlockingClient:
+        return BlockingClient(unix_config(self.directory / "api.sock"))
+
+    async def until(self, what: str, lack: Callable[[], Awaitable[str]], hint: str, *, at_once: bool = False) -> None:
+        """Waits until ``lack`` names nothing. ``at_once``: a person has to act, so each change is printed without delay."""
+        noted, noted_s = "", time.monotonic()
+        with self.steps.step(what):
+            while True:
+                try:
+                    if not (missing := await lack()):
+                        return
+                except Unavailable as error:
+                    missing = f"{error.message} ({hint})"
+                waited_s = time.monotonic() - noted_s
+                if missing != noted and (at_once or waited_s > NOTE_S):
+                    self.steps.note(f"  waiting: {missing}")
+                    noted, noted_s = missing, time.monotonic()
+                elif waited_s > PATIENCE_S:
+                    raise DeadlineExceeded(f"still waiting: {missing}", hint=f"{hint}, and run the same command again")
+                await asyncio.sleep(POLL_S)
+
+    def say_how_to_go_on(self) -> None:
+        """Makes the kubeconfig the user's default if there is none, and says what is left to the operator."""
+        if isinstance(self._services, DetachedServices):
+            self.steps.note("systemd does not run these processes: run this command again after a crash or a reboot")
+        if self.kind is JoinKind.WITNESS:
+            return
+        own, default = self.directory / "kubeconfig", kubeconfig.DEFAULT_PATH.expanduser()
+        with suppress(OSError):
+            default.parent.mkdir(exist_ok=True, mode=0o700)
+            default.symlink_to(own)
+        if kubeconfig.config_path().resolve() != own:
+            self.steps.note(f"`veil` asks another cluster by default. For this one: export VEIL_KUBECONFIG={own}")
+        for sentence in (f"for kubectl and Helm: export KUBECONFIG={own}", *init.about_strangers(self.directory)):
+            self.steps.note(sentence)
+
+
+async def ask_chain(rpc: str, method: str, *arguments: str) -> int:
+    """Returns a number from the endpoints in ``rpc``. Raises ChainUnavailable."""
+    endpoints = Endpoints([url.strip() for url in rpc.split(",")], registry=NOWHERE)
+    try:
+        return int(await reach(endpoints, lambda one: one.call(str, method, *arguments)), 16)
+    finally:
+        await endpoints.close()
+
+
+def _is_taken(port: int) -> bool:
+    try:
+        socket.create_server(("", port)).close()
+    except OSError:
+        return True
+    return False

@@ -1,0 +1,68 @@
+"""Defines the options of the founding commands, and asks for those that are missing."""
+
+import sys
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+
+from veil.cli.registry.administration import PATH, F
+from veil.errors import ConfigInvalid
+
+PERCENT = click.IntRange(1, 100)
+
+directory_option = click.option(
+    "--dir",
+    "directory",
+    type=PATH,
+    envvar="VEIL_DIR",
+    default="/var/lib/veil",
+    help="the node's directory (default: VEIL_DIR, else /var/lib/veil)",
+)
+
+
+def machine_options(function: F) -> F:
+    """Adds what both `veil found` and `veil join` ask about the machine."""
+    options: list[Callable[[F], F]] = [
+        click.option("--address", help="the IP address or name at which other members reach this machine"),
+        click.option("--share", type=PERCENT, help="the percentage of this machine that workloads may use (default: 100)"),
+        click.option("--rpc", help="the endpoints of an outside chain, comma separated (default: the members' own chain)"),
+        click.option("--no-systemd", is_flag=True, help="start plain processes instead of services"),
+    ]
+    for option in reversed(options):
+        function = option(function)
+    return directory_option(function)
+
+
+def is_attended() -> bool:
+    return sys.stdin.isatty()
+
+
+def answer(given: Any, option: str, question: str, *, default: Any = None, kind: Any = str) -> Any:
+    """Returns ``given``, or asks for it on a terminal, or returns the default. Raises ConfigInvalid without any of these."""
+    if given is not None:
+        return given
+    if is_attended():
+        return click.prompt(question, default=default, type=kind, err=True)
+    if default is None:
+        raise ConfigInvalid(f"{option} is missing, and there is no terminal to ask on", hint=f"give {option}: {question.lower()}")
+    return default
+
+
+def ask_address(given: str | None) -> str:
+    return str(answer(given, "--address", "The address at which other members reach this machine")).lower().rstrip(".")
+
+
+def ask_share(given: int | None) -> int:
+    return int(answer(given, "--share", "The percentage of this machine that workloads may use", default=100, kind=PERCENT))
+
+
+def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]) -> None:
+    """Raises ConfigInvalid if an option, given as its new and its stored value, differs from the first run."""
+    for option, (given, stored) in answers.items():
+        if given is not None and given != stored:
+            raise ConfigInvalid(
+                f"{directory} was begun with another {option}",
+                hint=f"leave out {option} to go on. For another cluster or invitation, name a new --dir",
+            )

@@ -1,0 +1,137 @@
+"""Collects and prints what `veil status` shows. A part that does not answer becomes something to do, and hides no other part."""
+
+import asyncio
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+import click
+
+from veil.chain.organisations.council import council_of
+from veil.cli.output import columns, dump
+from veil.cli.registry.administration import print_fields, registry_read
+from veil.client.blocking import BlockingClient, unix_config
+from veil.client.kinds import KEYEPOCHS, NODES
+from veil.config import ENV_FILE
+from veil.errors import ConfigInvalid, Unavailable
+from veil.founding.answers import members_answers, read_answers
+from veil.founding.survival import TWO_ORGANISATIONS, spare_machines, survival, witness_advice
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.status import chain_status
+from veil.types import Obj
+
+NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")
+OF_KEYS = ("KeysReady", "KeysRenewed", "FheReady")
+
+
+async def cluster_report(directory: Path) -> Obj:
+    """Returns the report as `-o json` prints it. Raises ConfigInvalid if the directory is no member's."""
+    answers = members_answers(directory) if read_answers(directory) else None
+    has_node, has_chain = (directory / ENV_FILE).exists(), ChainFiles(directory).genesis.exists()
+    if not (has_node or has_chain):
+        raise ConfigInvalid(f"there is no node in {directory}", hint="name it with --dir, or run `veil found` or `veil join`")
+    report: Obj = {"cluster": answers.charter.cluster if answers else "", "founders": answers.charter.founders if answers else 0}
+    report |= {"organisations": [], "witnesses": [], "chain": None, "keys": None, "spareMachines": None, "survives": [], "next": []}
+    parts = [("chain", _add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node
+    is_whole = has_node
+    for name, add in parts:
+        try:
+            await add(directory, report)
+        except Unavailable as error:
+            is_whole = False
+            report["next"].append(f"you: the {name} does not answer ({error.message}). {error.hint}")
+    if is_whole:
+        validators = len(report["chain"]["validators"]) if has_chain else None
+        keys = report["keys"] or {"members": 0, "threshold": 0}
+        report["spareMachines"] = spare_machines(validators, keys["members"], keys["threshold"])
+        report["survives"] = survival(validators, keys["members"], keys["threshold"])
+        report["next"] += witness_advice(validators)
+    return report
+
+
+async def _add_chain(directory: Path, report: Obj) -> None:
+    status = await chain_status(directory)
+    report["chain"] = {
+        "block": status.height,
+        "stopped": status.is_stopped,
+        "needed": status.needed,
+        "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
+    }
+    silent = [one.name for one in status.validators if not one.signs]
+    report["next"] += [f"{name}: its validator does not sign (`veil chain status` on its machine)" for name in silent]
+    if status.is_stopped and silent:
+        report["next"].append("all others, if that machine is lost for good: `veil chain recover`")
+
+
+async def _add_members(directory: Path, report: Obj) -> None:
+    async with registry_read(directory, None) as (chain, projection):
+        voters, nodes = [row for row in projection.organisations() if not row.witness], projection.members().values()
+        report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
+        report["organisations"] = [
+            {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
+            for row in voters
+        ]
+        if (council := await council_of(chain)) is None:
+            return
+        invitations = await council.invitations()
+        for one in invitations:
+            asked = [row.shown for row in voters if row.id not in one.approvals and (one.needed > 1 or row.id == one.inviter)]
+            if one.request is None:
+                report["next"].append(f"{one.name}: `veil join`, with the line of its invitation")
+            else:
+                report["next"].append(f"{', '.join(asked)}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)")
+        missing = report["founders"] - len(voters) - sum(one.kind == "organisation" for one in invitations)
+        if missing > 0 and projection.active_epoch() is None:
+            report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
+
+
+async def _add_keys(directory: Path, report: Obj) -> None:
+    with BlockingClient(unix_config(directory / "api.sock")) as client:
+        node, epochs = own_node(client.list(NODES)["items"]), client.list(KEYEPOCHS)["items"]
+    for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]):
+        report["keys"] = {name: spec[name] for name in ("epoch", "threshold", "parameters")} | {"members": len(spec["committee"])}
+    are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
+    report["next"] += [f"this node: {said}" for said in unmet(node, (*NEEDED, *OF_KEYS) if are_due else NEEDED)]
+
+
+def own_node(nodes: list[Obj]) -> Obj:
+    """Returns the Node of the node that listed them, which alone knows these conditions. It is empty while that starts."""
+    return next((node for node in nodes if NEEDED[0] in _conditions(node)), {})
+
+
+def unmet(node: Obj, kinds: Collection[str]) -> list[str]:
+    """Returns the messages of those conditions that do not hold. Missing keys are explained by the ceremony that makes them."""
+    found = _conditions(node)
+    lacking = [kind for kind in kinds if kind in found and found[kind]["status"] != "True"]
+    if "KeysReady" in lacking and found.get("KeysRenewed", {}).get("reason") not in (None, "RenewalOff", "RenewalNotDue"):
+        lacking = [*(kind for kind in lacking if kind not in OF_KEYS), "KeysRenewed"]
+    return [found[kind]["message"] or found[kind]["reason"] for kind in lacking]
+
+
+def _conditions(node: Obj) -> dict[str, Obj]:
+    return {one["type"]: one for one in node.get("status", {}).get("conditions", ())}
+
+
+def print_report(directory: Path, output: str) -> None:
+    report = asyncio.run(cluster_report(directory))
+    if output == "json":
+        click.echo(dump(report, "json"))
+        return
+    if rows := [(one["name"], ", ".join(one["nodes"])) for one in report["organisations"]]:
+        click.echo("\n".join(columns(("ORGANISATION", "NODES"), rows)) + "\n")
+    print_fields({name: value for name, value in _fields(report) if value})
+
+
+def _fields(report: Obj) -> Iterator[tuple[str, object]]:
+    yield "cluster", report["cluster"]
+    yield "witnesses", ", ".join(report["witnesses"])
+    if chain := report["chain"]:
+        signing = f"{sum(one['signs'] for one in chain['validators'])} of {len(chain['validators'])} validators sign"
+        yield "chain", f"{'STOPPED at ' * chain['stopped']}block {chain['block']}; {signing}, and it needs {chain['needed']}"
+    if keys := report["keys"]:
+        yield "keys", f"epoch {keys['epoch']}; {keys['threshold']} of {keys['members']} members decrypt together"
+    elif report["survives"]:
+        yield "keys", f"none yet; the nodes make them when {report['founders']} have joined" if report["founders"] else "none yet"
+    if (len(report["organisations"]) if keys else report["founders"]) == 2:
+        yield "protects", TWO_ORGANISATIONS
+    yield "survives", report["survives"]
+    yield "next", report["next"] or "nothing to do"

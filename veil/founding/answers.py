@@ -1,0 +1,54 @@
+"""Stores what an operator has answered to `veil found` or `veil join`, so that the command resumes with the same answers."""
+
+import os
+from pathlib import Path
+
+from veil.durable import replace_file
+from veil.errors import ConfigInvalid
+from veil.founding.invitation import Charter, InvitationLine
+from veil.wire.codec import Message, decode, encode
+
+FILE = "founding"
+
+
+class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
+    """``name`` is that of the organisation, the further node or the witness. A founder has no ``line``."""
+
+    charter: Charter
+    name: str
+    address: str
+    share_percent: int
+    rpc: str
+    """The endpoints of an outside chain; empty for the members' own."""
+    line: InvitationLine | None = None
+    organisation: str = ""
+    """The machine's organisation, once it is admitted and its files are complete."""
+
+
+def read_answers(directory: Path) -> OperatorAnswers | None:
+    """Raises WireInvalid, OSError."""
+    path = directory / FILE
+    return decode(path.read_bytes(), OperatorAnswers) if path.exists() else None
+
+
+def members_answers(directory: Path) -> OperatorAnswers:
+    """Returns the answers of a machine that has become a member. Raises ConfigInvalid."""
+    answers = read_answers(directory)
+    if answers is None:
+        hint = "name that directory with --dir. Where an administrator runs the registry, use `veil node approve`"
+        raise ConfigInvalid(f"{directory} was not made by `veil found` or `veil join`", hint=hint)
+    if not answers.organisation:
+        raise ConfigInvalid("this machine is no member yet", hint=f"run `veil {'join' if answers.line else 'found'}` again")
+    return answers
+
+
+def write_answers(directory: Path, answers: OperatorAnswers) -> None:
+    """Raises OSError."""
+    replace_file(directory / FILE, encode(answers))
+
+
+def key_file(directory: Path, name: str) -> Path:
+    """Returns the file of a key, and makes the key first if it is missing. No power cut leaves half of one. Raises OSError."""
+    if not (path := directory / name).exists():
+        replace_file(path, f"{os.urandom(32).hex()}\n".encode())
+    return path

@@ -1,0 +1,95 @@
+"""Writes and reads an invitation, the one line that a joiner gets by mail. Its ticket signs one request, and can do no more."""
+
+import base64
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated, Literal
+
+from msgspec import Meta
+
+from veil.chain.organisations.requests import JoinKind, JoinTerms
+from veil.chain.transactions.signer import LocalSigner
+from veil.durable import replace_file
+from veil.errors import InvalidInput, WireInvalid
+from veil.types import Address, Secret
+from veil.wire.codec import Bytes32, Message, UInt, decode, encode, sha256
+from veil.wire.names import LABEL
+
+PREFIX = "veil1"
+CHECK_BYTES = 4
+FOLDER = "invitations"
+
+Name = Annotated[str, Meta(pattern=LABEL)]
+
+
+class Charter(Message, frozen=True, tag="veil/charter.1"):
+    """Holds the founder's choices that the registry does not record. Every member agrees to them."""
+
+    cluster: Name
+    plan: Literal["small", "standard"]
+    """The key plan whose sizes the keys get."""
+    founders: Annotated[int, Meta(ge=2, le=5)]
+    """The nodes make the first keys when so many organisations have joined."""
+
+
+class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
+    """Names the cluster, the invited party, and where the inviter takes its request."""
+
+    charter: Charter
+    name: Name
+    kind: JoinKind
+    chain_id: UInt
+    registry: Annotated[str, Meta(pattern="^0x[0-9a-fA-F]{40}$")]
+    genesis: bytes
+    """The digest of the members' chain; empty on an outside chain."""
+    host: Annotated[str, Meta(pattern=r"^[A-Za-z0-9.:-]+\Z")]
+    certificate: Bytes32
+    """The digest of the inviter's certificate."""
+    ticket_key: Bytes32
+    expiry_s: Annotated[int, Meta(ge=0, le=2**36)]
+
+    @property
+    def ticket(self) -> LocalSigner:
+        return LocalSigner(Secret(self.ticket_key))
+
+    @property
+    def terms(self) -> JoinTerms:
+        return JoinTerms(chain_id=self.chain_id, registry=Address(self.registry), kind=self.kind, name=self.name)
+
+    @property
+    def text(self) -> str:
+        """Returns only small letters and digits, which no shell or mail program takes for anything else."""
+        data = encode(self)
+        return PREFIX + base64.b32encode(data + sha256(data)[:CHECK_BYTES]).decode().rstrip("=").lower()
+
+
+def parse_line(text: str) -> InvitationLine:
+    """Reads a line, also one that a mail program has broken or quoted. Raises InvalidInput."""
+    digits, data = re.sub(r"[\W_]", "", text.lower()).partition(PREFIX)[2], b""
+    with suppress(ValueError):
+        data = base64.b32decode(digits.upper() + "=" * (-len(digits) % 8))
+    body, check = data[:-CHECK_BYTES], data[-CHECK_BYTES:]
+    if check != sha256(body)[:CHECK_BYTES]:
+        hint = f"copy it from {PREFIX} to its end, and put it in quotes if it has several lines"
+        raise InvalidInput("the invitation is incomplete or changed", hint=hint)
+    try:
+        return decode(body, InvitationLine)
+    except WireInvalid as error:
+        raise InvalidInput("this release cannot read the invitation", hint="install the inviter's release of Veil") from error
+
+
+def keep_line(directory: Path, line: InvitationLine) -> None:
+    """Stores a line with its inviter's node, which then takes requests for it. Raises OSError."""
+    replace_file(directory / FOLDER / line.ticket.address, line.text.encode())
+
+
+def kept_lines(directory: Path, now_s: float) -> Iterator[InvitationLine]:
+    """Yields the stored lines that have not expired, and deletes the others. Raises OSError."""
+    for path in sorted((directory / FOLDER).glob("0x*")):
+        with suppress(InvalidInput, FileNotFoundError):
+            if (line := parse_line(path.read_text(errors="replace"))).expiry_s > now_s:
+                yield line
+            else:
+                path.unlink()

@@ -1,0 +1,148 @@
+"""Carries a joiner's request to its inviter, which pays for putting it on the chain and says how far it is.
+
+A joiner reaches neither the mesh nor the members' chain. So the inviter's node has a port for this one request, and opens it only
+while an invitation lasts. The invitation pins the port's certificate.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from http import HTTPStatus
+from pathlib import Path
+
+import aiohttp
+from aiohttp import web
+from yarl import URL
+
+from veil.chain.organisations.council import Council
+from veil.chain.organisations.requests import REQUEST_MAX_BYTES, JoinRequest
+from veil.chain.records import InvitationStatus
+from veil.errors import Conflict, NodeUnavailable, NotFound, Refused, Unavailable, Untrusted, VeilError
+from veil.founding.invitation import InvitationLine, Name, kept_lines
+from veil.identity import Identity
+from veil.inbound.web_port import WebPort
+from veil.members_chain.files import ChainFiles
+from veil.printable import printable
+from veil.services.carrier.encryption import server_context
+from veil.types import Address, Clock
+from veil.wire.codec import Bytes32, Message, UInt, decode, encode
+
+PORT = 4004
+PATH = "/join"
+ANSWER_S = 90.0
+ANSWER_MAX_BYTES = 1 << 16
+ASK_AGAIN = "ask the inviter for a new invitation, remove this machine's directory, and join again"
+
+
+class JoinProgress(Message, frozen=True, tag="veil/join-progress.1"):
+    """Says how far a request is, and where an admitted joiner begins to read the chain."""
+
+    is_admitted: bool
+    approvals: UInt
+    needed: UInt
+    organisations: tuple[Name, ...]
+    inviter: Name
+    peer: Bytes32
+    block: UInt
+    genesis: bytes
+
+
+class Reception:
+    """Takes the requests for the lines in a node's ``directory``. ``block`` is that of the registry's first event."""
+
+    def __init__(
+        self, directory: Path, identity: Identity, council: Callable[[], Awaitable[Council | None]], *, block: int, clock: Clock
+    ) -> None:
+        self._directory = directory
+        self._identity = identity
+        self._council = council
+        self._block = block
+        self._clock = clock
+        self._relaying: dict[Address, asyncio.Lock] = {}
+        """Has a lock for each ticket that counts."""
+        self._open: tuple[WebPort, web.AppRunner] | None = None
+
+    async def sync(self) -> None:
+        """Opens or closes the port. It is level-triggered. Raises OSError."""
+        tickets = [line.ticket.address for line in kept_lines(self._directory, self._clock.now_s())]
+        self._relaying = {ticket: self._relaying.get(ticket) or asyncio.Lock() for ticket in tickets}
+        if not tickets:
+            await self.close()
+        elif self._open is None:
+            await self._listen()
+
+    async def close(self) -> None:
+        if self._open is not None:
+            (port, runner), self._open = self._open, None
+            port.close()
+            await runner.cleanup()
+
+    async def _listen(self) -> None:
+        app, port = web.Application(client_max_size=REQUEST_MAX_BYTES), WebPort(server_context(self._identity))
+        app.router.add_post(PATH, self._serve)
+        port.watch(app)
+        runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
+        await runner.setup()
+        self._open = port, runner
+        try:
+            await port.open(runner, "", PORT)
+        except OSError:
+            await self.close()
+            raise
+
+    async def _serve(self, request: web.Request) -> web.Response:
+        try:
+            async with asyncio.timeout(ANSWER_S):
+                return web.Response(body=encode(await self._progress(JoinRequest.from_bytes(await request.read()))))
+        except (Unavailable, TimeoutError):  # its words could name the operator's endpoints
+            return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE, text="the inviter's chain does not answer")
+        except VeilError as error:
+            return web.Response(status=HTTPStatus.FORBIDDEN, text=error.message)
+
+    async def _progress(self, request: JoinRequest) -> JoinProgress:
+        if request.ticket not in self._relaying:
+            await self.sync()
+        if (lock := self._relaying.get(request.ticket)) is None or (council := await self._council()) is None:
+            raise NotFound("it has no such invitation")
+        async with lock:
+            if (await council.invitation(request.ticket)).status is InvitationStatus.OPEN:
+                await council.relay(request)
+        found = await council.invitation(request.ticket)
+        if found.status in (InvitationStatus.REVOKED, InvitationStatus.EXPIRED):
+            raise Refused(f"the invitation is {found.status.lower()}")
+        if found.request != request:
+            raise Conflict("another machine has used this invitation, so somebody else may have read it")
+        names = {row.id: row.name for row in await council.organisations() if not row.witness}
+        is_admitted, genesis = found.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
+        return JoinProgress(
+            is_admitted=is_admitted,
+            approvals=len(found.approvals),
+            needed=found.needed,
+            organisations=tuple(names.values()),
+            inviter=names.get(found.inviter, found.name),
+            peer=self._identity.peer_id,
+            block=self._block,
+            genesis=genesis.read_bytes() if is_admitted and genesis.exists() else b"",
+        )
+
+
+async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgress:
+    """Sends the request, which can be repeated. Raises Refused, Untrusted, NodeUnavailable."""
+    url, body = URL.build(scheme="https", host=line.host, port=PORT, path=PATH), b""
+    timeout, pinned = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10), aiohttp.Fingerprint(line.certificate)
+    try:
+        async with (
+            aiohttp.ClientSession(timeout=timeout) as session,  # noqa: TID251 - the operator gave the invitation
+            session.post(url, data=request.to_bytes(), ssl=pinned, allow_redirects=False) as answer,
+        ):
+            while piece := await answer.content.read(ANSWER_MAX_BYTES - len(body)):
+                body += piece
+    except aiohttp.ServerFingerprintMismatch as error:
+        raise Untrusted(f"another machine than the inviter's answers at {line.host}", hint="call the inviter") from error
+    except (aiohttp.ClientError, OSError) as error:
+        raise NodeUnavailable(f"{line.host} does not answer at port {PORT}: its node has to run, with that port open") from error
+    if answer.status == HTTPStatus.OK:
+        return decode(body, JoinProgress)
+    said = printable(body.decode(errors="replace"))
+    if answer.status == HTTPStatus.FORBIDDEN:
+        raise Refused(f"the inviter refuses: {said}", hint=ASK_AGAIN)
+    raise NodeUnavailable(said)

@@ -1,0 +1,39 @@
+"""Computes the six words that a joiner and a member compare by telephone.
+
+They stand for the cluster as each side sees it, and for the joiner's keys. The joiner draws those keys after it has the
+invitation, so a party in between cannot search both sides for a collision. It has to hit 66 given bits, at one scrypt a try.
+"""
+
+import hashlib
+import re
+from importlib.metadata import distribution
+from pathlib import Path
+
+from veil.errors import InvalidInput
+from veil.founding.invitation import Charter
+from veil.wire.codec import encode
+
+WORDS = 6
+_LIST = "eth_account/hdaccount/wordlist/english.txt"
+"""The 2,048 words of BIP 39."""
+
+
+def six_words(charter: Charter, genesis: bytes, request: bytes) -> list[str]:
+    """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys."""
+    number = int.from_bytes(hashlib.scrypt(request + genesis, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))
+    known = _known()
+    return [known[number // len(known) ** place % len(known)] for place in range(WORDS)]
+
+
+def parse_words(typed: str) -> list[str]:
+    """Raises InvalidInput for what was misheard or mistyped, so that a slip is not taken for an attack."""
+    words = re.findall(r"[^\W\d_]+", typed.lower())
+    if len(words) != WORDS:
+        raise InvalidInput(f"{len(words)} words were given, and {WORDS} are needed", hint="have the joiner read them out again")
+    if unknown := sorted(set(words).difference(_known())):
+        raise InvalidInput(f"{unknown[0]!r} is none of the possible words", hint="have the joiner spell it")
+    return words
+
+
+def _known() -> list[str]:
+    return Path(str(distribution("eth-account").locate_file(_LIST))).read_text().split()

@@ -1,0 +1,1 @@
+"""A node takes the requests of the machines that its operator has invited."""

@@ -1,0 +1,26 @@
+"""The reception of joiners joins the node here."""
+
+from functools import partial
+
+from veil.chain.organisations.council import council_of
+from veil.founding.reception import Reception
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+
+LOOK_S = 3.0
+
+
+class InvitationsCapability(Capability):
+    """Opens a port for joiners while an invitation of this node lasts."""
+
+    def __init__(self, node: CoreParts) -> None:
+        base, settings = node.base, node.base.settings
+        self._reception = Reception(
+            settings.directory, base.identity, partial(council_of, base.chain), block=settings.contract_block, clock=base.clock
+        )
+
+    def loops(self) -> list[Periodic]:
+        return [Periodic("port for joiners", self._reception.sync, LOOK_S)]
+
+    async def close(self) -> None:
+        await self._reception.close()
