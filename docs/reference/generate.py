@@ -10,7 +10,7 @@ from pathlib import Path
 from docs.reference import cli_page, kind_pages, kubernetes_page
 from docs.reference.markdown import table
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
-from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, network, placement
+from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, keys, network, placement
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings
 
 FOLDER = Path(__file__).parent
@@ -74,6 +74,7 @@ def _reasons() -> dict[str, list[list[str]]]:
         "Ingress": {*network.SITES},
         "GitSource": {*gitops.SOURCES},
         "Backups of a claim": {*backups.BACKUPS},
+        "Renewal of the keys": {*keys.RENEWAL},
         "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
         "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }

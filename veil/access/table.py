@@ -83,6 +83,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     # about the cluster
     "epoch-consents/1": (Content.PUBLIC,),
     "kept/1": (Content.PUBLIC,),
+    "key-renewal/1": (Content.PUBLIC,),
     "mark-down/1": (Content.PUBLIC,),
     "service-door/1": (Content.PUBLIC,),
     "service-meeting/1": (Content.PUBLIC,),

@@ -108,7 +108,7 @@ def committee_of(located: Located, cluster: ClusterId, known: Collection[PeerId]
             errors.append(located.error((*where, "peer"), "is not an Active or Cordoned node of the registry"))
         seen.setdefault(peer, located.line_of((*where, "peer")))
         try:
-            reports.append(_report(member["report"], cluster, peer))
+            reports.append(read_report(member["report"], cluster, peer))
         except Untrusted as error:
             errors.append(located.error((*where, "report"), error.message))
     if errors:
@@ -116,7 +116,8 @@ def committee_of(located: Located, cluster: ClusterId, known: Collection[PeerId]
     return Committee(tuple(reports))
 
 
-def _report(text: str, cluster: ClusterId, peer: PeerId) -> ClassReport:
+def read_report(text: str, cluster: ClusterId, peer: PeerId) -> ClassReport:
+    """Returns what :func:`sign_report` was given at ``peer``. Raises Untrusted."""
     try:
         signed = decode(base64.b64decode(text, validate=True), Signed)
         report = decode_one_of(signed.body, ClassReport, SealingReport)

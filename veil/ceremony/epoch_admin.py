@@ -42,7 +42,7 @@ def states(projection: Projection) -> list[EpochState]:
             epoch=row.epoch,
             digest=row.digest,
             state=_state(row, active),
-            demands=_carried(projection, row.epoch, asking),
+            demands=len(_carried(projection, row.epoch, asking)),
             workloads=len(asking),
             taken=named.count(row.epoch),
         )
@@ -58,13 +58,20 @@ def _asking(projection: Projection) -> Iterator[tuple[ObjectId, bytes]]:
             yield row.object_id, envelope.resources
 
 
-def _carried(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, bytes]) -> int:
-    """How many have a demand of just these resources."""
-    carried = 0
+def _carried(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, bytes]) -> set[ObjectId]:
+    """Those that have a demand of just these resources."""
+    carried = set()
     for of, resources in asking.items():
         demand = demand_in(projection.object(KINDS["Demand"], demand_id(of, epoch)))
-        carried += demand is not None and demand.resources == resources
+        if demand is not None and demand.resources == resources:
+            carried.add(of)
     return carried
+
+
+def left_behind(projection: Projection, epoch: Epoch) -> int:
+    """Returns how many workloads can be placed in the active epoch, and could not be in ``epoch``."""
+    active, asking = projection.active_epoch(), dict(_asking(projection))
+    return len(_carried(projection, active.epoch, asking) - _carried(projection, epoch, asking)) if active else 0
 
 
 def _state(row: EpochRow, active: EpochRow | None) -> str:

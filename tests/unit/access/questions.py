@@ -74,6 +74,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "holders/1": [Holding(whole=True, added=(), dropped=(), digest=bytes(32))],
         "holdings/1": [HoldingsQuestion(shards=(ShardEnd(shard=shard_of(HELLO), sequence=0),))],
         "kept/1": [KeptContents(digests=tuple(whole.world.mesh.blobs))],
+        "key-renewal/1": [b""],
         "logs-next/1": [LogNext(reader=OPEN)],
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "epoch-consents/1": [ConsentsQuestion(digest=bytes(32))],

@@ -48,7 +48,8 @@ ADVICE = {
     "decryption goes unnoticed, and below the threshold nothing is placed",
     "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
-    "BudgetLeft": "rotate the keys soon (docs/how-to/hold-a-ceremony.md): nothing is placed once they are spent",
+    "BudgetLeft": "rotate the keys soon, unless KeysRenewed shows a renewal (docs/how-to/rotate-keys.md): nothing is placed once "
+    "they are spent",
     "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
     "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
@@ -89,6 +90,9 @@ ADVICE_BY_REASON = {
     "EpochNotAccepted": "ask the ceremony's dealers for the digest. If it is another, agree to nothing and warn the other "
     "operators (docs/how-to/hold-a-ceremony.md)",
     "NoNotice": "update all nodes, then have an administrator run `veil policy set --least-version 0.8.0 --notice-s 259200`",
+    "RenewalWaits": "do what the message says, or call the operator that it names; the renewal then goes on by itself",
+    "KeyAdminNeeded": "have a holder of KEY_ADMIN run the command in the message",
+    "RenewalStopped": "settle the cause, then run `veil key renewal on` again or hold a ceremony (docs/how-to/rotate-keys.md)",
     "EpochMissing": "see KeysReady",
     "NotPublished": HOW_TO_BE_DIALLED,
     "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
@@ -116,7 +120,7 @@ ADVICE_BY_REASON = {
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "KeyHolders", "LimitsKept", "LimitsEnforced")
+_DISPENSABLE = (_DIALLED, "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
 """Holds conditions without which a node does its part all the same."""
 
 _IN_CLUSTER = "RoomHeld"

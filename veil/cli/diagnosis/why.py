@@ -60,8 +60,8 @@ class Diagnosis(NamedTuple):
 def why(connection: NodeConnection, target: str | None, reason: str | None, output: str, namespace: str) -> None:
     """Explain why something waits or fails, and what to do.
 
-    Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. The exit code is 0 whenever there is
-    an explanation.
+    Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. `keys` explains the renewal of the
+    cluster's keys, unless a workload has that name. The exit code is 0 whenever there is an explanation.
     """
     from veil.cli.hints import in_namespace
     from veil.errors import ConfigInvalid
@@ -119,6 +119,8 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
         return of_instance(instance)
     workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
+    if workload is None and target == "keys":
+        return [of_keys(client.list(NODES)["items"])]
     if workload is None:
         kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
         raise ObjectMissing(client, name, where, *kinds)
@@ -207,6 +209,17 @@ def of_source(source: Obj) -> Diagnosis:
     return _diagnosis("GitSource", source, "Ready", ready)
 
 
+def of_keys(nodes: list[Obj]) -> Diagnosis:
+    """Returns how far the node that answered is with the renewal of the keys. Raises NotFound."""
+    from veil.errors import NotFound
+
+    for node in nodes:
+        for entry in (node.get("status") or {}).get("conditions") or []:
+            if entry["type"] == "KeysRenewed":
+                return _diagnosis("Node", node, entry["type"], entry)
+    raise NotFound("this node reports nothing about a renewal of the keys", hint="update it, and see `veil doctor`")
+
+
 def _diagnosis(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
     message, status = entry.get("message") or "", obj.get("status") or {}
     if kind == "Instance" and not message:
@@ -263,7 +276,7 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         nodes = client.list(NODES)["items"]
         named = _organisation_notes(client, where, placement, nodes)
         return diagnosis._replace(notes=(*apart_notes(placement, nodes), *named, *leave_notes(placement, owner, nodes)))
-    if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
+    if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED, Cause.BUDGET_SPENT):
         return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
 
@@ -432,7 +445,7 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
         for entry in status.get("conditions") or []:
             if entry["type"] == "Reachable" and entry["status"] != "True" and status.get("phase") in ("Active", "Cordoned"):
                 yield f"{name} is not reached from here ({entry.get('reason', '')})"
-            elif entry["type"] in ("KeysReady", "KeyHolders", "FheReady") and entry["status"] == "False":
+            elif entry["type"] in ("KeysReady", "KeyHolders", "KeysRenewed", "FheReady") and entry["status"] == "False":
                 yield f"{name}: {entry['type']} is False ({entry.get('reason', '')}): {entry.get('message', '')}"
 
 
@@ -444,7 +457,8 @@ def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:
     if diagnosis.subjects:
         shown = ", ".join(diagnosis.subjects[:NAMED_MAX])
         more = f" and {len(diagnosis.subjects) - NAMED_MAX} more" if len(diagnosis.subjects) > NAMED_MAX else ""
-        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f" (namespace {where}), {diagnosis.condition}:"
+        place = "" if diagnosis.kind == "Node" else f" (namespace {where})"
+        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f"{place}, {diagnosis.condition}:"
     code = f" ({diagnosis.reason})" if diagnosis.reason else ""
     yield f"  why     {words.cause}{code}"
     yield f"          {words.meaning}"

@@ -61,6 +61,32 @@ key.add_command(consent)
 key.add_command(accept)
 
 
+@key.command(short_help="let the keys renew themselves, or stop that")
+@click.argument("choice", type=click.Choice(["on", "off"]))
+@directory_option
+def renewal(choice: str, directory: Path) -> None:
+    """Give or withdraw the standing consent of the node in --dir. It takes effect without a restart.
+
+    Once all members of the committee have it, they make the next epoch when the keys are 80 % spent, or a member has left or has
+    lost its share. The threshold stays, and no organisation gains a seat. A node whose account has KEY_ADMIN publishes and
+    activates the epoch. `veil why keys` shows how far it is.
+
+    `on` also lets a node go on that shows RenewalStopped. `off` interrupts a ceremony, and leaves the consent to keys that are
+    already made.
+    """
+    from veil.errors import NotFound
+    from veil.node.epochs.consent_files import ConsentFiles
+
+    if not (directory / "peer.key").is_file():
+        raise NotFound(f"{directory} is not a node's directory", hint="name the directory that the node runs with in --dir")
+    if choice == "on":
+        ConsentFiles(directory).give_standing()
+        click.echo("standing consent given: `veil why keys` names the members that lack it")
+    else:
+        ConsentFiles(directory).withdraw_standing()
+        click.echo("standing consent withdrawn")
+
+
 @key.command(short_help="print this node's entry for a committee file")
 @click.option("--parameters", type=click.Choice(["plain", "flooded"]), help="the ceremony's parameter set")
 @click.option("--epoch", type=click.IntRange(1), help="the number of the ceremony's epoch (default: the next one)")

@@ -1,18 +1,20 @@
 """A node's directory records the key epochs that its operator has agreed to, and those that the node has accepted.
 
 They are files and not rows of the journal: commands write them while the node runs, and a node that has to delete its journal
-still knows whom it trusts. Commands write NUMBER.consent, and the node writes the rest.
+still knows whom it trusts. Commands write `standing` and NUMBER.consent. The node writes the rest, and under a standing consent
+NUMBER.consent too.
 """
 
 import os
 from pathlib import Path
 from typing import TypeVar
 
-from veil.durable import replace_file
+from veil.durable import replace_file, sync_folder
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.types import Epoch
 from veil.wire.codec import Message, decode, encode
 from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
+from veil.wire.peers.key_renewal import StandingConsent
 
 FOLDER = "consents"
 
@@ -32,6 +34,27 @@ class ConsentFiles:
 
     def put_consent(self, epoch: Epoch, consent: OperatorConsent) -> None:
         self._write(f"{epoch}.consent", encode(consent))
+
+    def consent_path(self, epoch: Epoch) -> Path:
+        return self._folder / f"{epoch}.consent"
+
+    def drop_consent(self, epoch: Epoch, digest: bytes) -> None:
+        """Removes the consent to the epoch with ``digest``, if there is one."""
+        if self.consents().get(epoch) == OperatorConsent(digest=digest, alone=False):
+            self._remove(self.consent_path(epoch))
+
+    def standing(self) -> StandingConsent | None:
+        """Returns the operator's consent to renewals. One that cannot be read is none."""
+        try:
+            return decode((self._folder / "standing").read_bytes(), StandingConsent)
+        except (OSError, WireInvalid):
+            return None
+
+    def give_standing(self) -> None:
+        self._write("standing", encode(StandingConsent(nonce=os.urandom(16))))
+
+    def withdraw_standing(self) -> None:
+        self._remove(self._folder / "standing")
 
     def accepted(self) -> dict[Epoch, AcceptedEpoch]:
         return self._read("accepted", AcceptedEpoch)
@@ -58,6 +81,15 @@ class ConsentFiles:
                     hint="check that the node's user owns it. If it is damaged, remove it and run `veil key accept DIGEST`",
                 ) from error
         return found
+
+    def _remove(self, path: Path) -> None:
+        try:
+            path.unlink()
+            sync_folder(self._folder)
+        except FileNotFoundError:
+            return
+        except OSError as error:
+            raise StorageUnavailable(f"{path} cannot be removed: {error.strerror}", hint="act as the node's user") from error
 
     def _write(self, name: str, content: bytes) -> None:
         try:

@@ -31,7 +31,8 @@ log = logging.getLogger(__name__)
 OVERLAP_S = 60.0
 """How long the last epoch's parts stay after it was retired: rounds begun in it end well within, appends mostly."""
 
-FOR_GOOD = ("JournalLost", "ClassUnreachable", "SealingKeyMissing", "ShareInvalid")
+SHARE_LOST = ("JournalLost", "SealingKeyMissing", "ShareInvalid")
+FOR_GOOD = (*SHARE_LOST, "ClassUnreachable")
 """Why a member abstains from all decisions of an epoch."""
 
 NOT_ACCEPTED = "EpochNotAccepted"

@@ -17,6 +17,7 @@ from veil.node.parts.protocols import make_protocols
 from veil.node.parts.traffic import make_traffic
 from veil.node.parts.upkeep import make_upkeep
 from veil.node.pools.capability import PoolsCapability
+from veil.node.renewal.capability import RenewalCapability
 from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
@@ -27,6 +28,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     AutoscalingCapability,
     SitesCapability,
     PoolsCapability,
+    RenewalCapability,
 )
 
 

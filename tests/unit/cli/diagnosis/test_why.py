@@ -346,6 +346,18 @@ async def test_why_says_what_keeps_this_cluster_from_offering_its_room(veil: Vei
     assert said["notes"] == ["n1: RoomHeld is False (NotHeld): no quota"]
 
 
+async def test_why_says_how_far_the_renewal_of_the_keys_is(veil: Veil, served: FakeNode) -> None:
+    assert "reports nothing about a renewal" in (await veil("why", "keys")).err
+    served.store.put(a_node("n1") | {"status": {"conditions": [condition("KeysRenewed", "RenewalWaits", message="n2 is away")]}})
+    out = (await veil("why", "keys")).out
+    assert all(text in out for text in ("Node n1, KeysRenewed:", "n2 is away", EXPLANATIONS["RenewalWaits"].todo))
+    served.store.put(waiting("keys-1-0", "BudgetExhausted"))
+    workload = a_workload()
+    served.store.put({**workload, "metadata": {**workload["metadata"], "name": "keys", "generation": 1}})
+    (said,) = json.loads((await veil("why", "keys", "-o", "json")).out)
+    assert (said["reason"], said["notes"]) == ("BudgetExhausted", ["n1: KeysRenewed is False (RenewalWaits): n2 is away"])
+
+
 def test_every_trouble_of_a_node_in_a_cluster_is_explained() -> None:
     hosting, trial = ((ROOT / "veil" / name).read_text() for name in ("node/parts/pod_hosting.py", "pods/network/trial.py"))
     found = {*re.findall(r'Condition\("\w+", "\w+", "(\w+)"', hosting), *re.findall(r'Verdict\(\s*False,\s*"(\w+)"', trial)}

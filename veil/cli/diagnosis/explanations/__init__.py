@@ -10,6 +10,7 @@ from veil.cli.diagnosis.explanations.clusters import CLUSTERS
 from veil.cli.diagnosis.explanations.datasets import DATASETS
 from veil.cli.diagnosis.explanations.gitops import SOURCES
 from veil.cli.diagnosis.explanations.instances import ENDING, HELD, RUNNING, WELL
+from veil.cli.diagnosis.explanations.keys import RENEWAL
 from veil.cli.diagnosis.explanations.network import SERVICES, SITES
 from veil.cli.diagnosis.explanations.placement import DECLINED, NOT_FINAL, PLACING, WITHHELD
 from veil.cli.diagnosis.explanations.rules import RULES
@@ -35,7 +36,7 @@ _PHASES: dict[str, Explanation] = {
 
 EXPLANATIONS: dict[str, Explanation] = (
     {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
-    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS).items()}
+    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS | RENEWAL).items()}
     | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
     | {reason: Explanation(Cause.RUNTIME, *words) for reason, words in CLUSTERS.items()}
     | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}

@@ -18,7 +18,7 @@ const Epoch = ({ epoch: { spec, status }, names, used }) => html`<section class=
     Circuits: spec.circuits.map(({ name }) => name).join(", "),
   }} />` : html`<p class="note">This node does not have the epoch's public keys.</p>`}</section>`;
 
-const OWN = [["KeysReady", "Its keys"], ["KeyHolders", "Key holders"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"]];
+const OWN = [["KeysReady", "Its keys"], ["KeyHolders", "Key holders"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"], ["KeysRenewed", "Renewal"]];
 
 export const Keys = () => {
   const epochs = useObjects(`${API}/keyepochs`), nodes = useObjects(`${API}/nodes`), own = ownNode(nodes.list);

@@ -1,0 +1,95 @@
+"""The renewal of the keys joins the node here."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+
+from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
+from veil.ceremony.unattended.process import deal_in_child
+from veil.chain.client import RegistryChain
+from veil.chain.later_blocks import LaterBlocks
+from veil.chain.ports import Finality
+from veil.chain.records import EpochDigests, role_id
+from veil.fhe.circuits.spec import Parameters
+from veil.fhe.evaluation.probe import Reachable, reachable_classes
+from veil.mesh.ports import Handler
+from veil.node.conditions.health import Condition
+from veil.node.epochs.budget import limit_by
+from veil.node.epochs.keeper import SHARE_LOST
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.peers.member import LocalMember
+from veil.node.renewal.ports import OwnKeys
+from veil.node.renewal.renewer import LOOK_S, KeyRenewer
+from veil.node.renewal.statuses import KEY_RENEWAL
+from veil.store.projection import Projection
+from veil.types import Epoch, PeerId
+from veil.wire.codec import digest
+from veil.wire.nodes import KeyEpoch
+
+
+class RenewalCapability(Capability):
+    """Renews the keys, if the operator has given a standing consent."""
+
+    def __init__(self, node: CoreParts) -> None:
+        base, projection = node.base, node.state.projection
+        self._renewer = KeyRenewer(
+            LocalMember(base.identity, projection.cluster, node.state.mesh, projection, base.clock),
+            base.settings.directory,
+            keys=partial(_own_keys, node),
+            machine=_ThisMachine(node),
+            writes=KeyAdminWrites(base.chain, projection),
+        )
+
+    def loops(self) -> list[Periodic]:
+        return [Periodic("renewal of the keys", self._renewer.sync, LOOK_S, needs_chain=True)]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {KEY_RENEWAL: self._renewer.serve}
+
+    def conditions(self) -> list[Condition]:
+        return [Condition("KeysRenewed", "RenewalNotDue", "RenewalWaits", lambda: self._renewer.verdict)]
+
+    async def close(self) -> None:
+        await self._renewer.close()
+
+
+@dataclass(frozen=True, slots=True)
+class KeyAdminWrites:
+    """Implements :class:`veil.node.renewal.ports.EpochWrites` by the role KEY_ADMIN of a node's own account."""
+
+    chain: RegistryChain
+    projection: Projection
+
+    def writers(self) -> list[PeerId]:
+        holders = self.projection.roles().get(role_id("KEY_ADMIN"), ())
+        return [peer for peer, row in self.projection.members().items() if row.confirmed_operator in holders]
+
+    async def publish(self, epoch: KeyEpoch) -> None:
+        await self.chain.publish_epoch(Epoch(epoch.epoch), digest(epoch), EpochDigests.of(epoch))
+
+    async def activate(self, epoch: Epoch) -> None:
+        await self.chain.activate_epoch(epoch)
+
+
+@dataclass(frozen=True, slots=True)
+class _ThisMachine:
+    node: CoreParts
+
+    async def probe(self, parameters: Parameters) -> Reachable:
+        return await reachable_classes(parameters)
+
+    async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
+        chain, level = self.node.base.chain, Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)
+        blocks = LaterBlocks(chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note)
+        return await deal_in_child(order, blocks, note)
+
+
+def _own_keys(node: CoreParts) -> OwnKeys | None:
+    keeper = node.keys.epochs
+    if (parts := keeper.parts) is None:
+        return None
+    limit = limit_by(node.base.journal.rounds, parts.key_epoch, node.state.view.policy(), padded=parts.encryptor.pads_demands)
+    is_prepared = keeper.prepared.well or keeper.prepared.reason == keeper.fhe.reason == "ClassUnreachable"
+    prepared = keeper.next_parts.key_epoch if keeper.next_parts is not None and is_prepared else None
+    return OwnKeys(parts.key_epoch, limit.used / max(1, limit.allowed), keeper.fhe.reason in SHARE_LOST, prepared)

@@ -1,0 +1,73 @@
+"""Takes an epoch that the dealers have made to the registry, and activates it once that interrupts no placement."""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from veil.ceremony.epoch_admin import left_behind
+from veil.node.conditions.health import ConditionVerdict
+from veil.node.peers.member import LocalMember
+from veil.node.renewal import verdicts
+from veil.node.renewal.ports import EpochWrites
+from veil.node.renewal.statuses import CommitteeStatuses, name_in
+from veil.node.renewal.usability import older_nodes, planned_epoch
+from veil.types import Epoch
+
+SETTLE_S = 20.0
+SETTLE_PER_NODE_S = 1.0
+"""Once the committee is prepared, all nodes get this long to have their pads checked. They are not asked: any could refuse."""
+
+DEMANDS_PATIENCE_S = 3600.0
+"""How long an activation waits for workloads' demands. A namespace whose home nodes are off must not let the keys run out."""
+
+WRITE_AGAIN_S = 60.0
+"""A write is repeated after this long, if the registry does not show it."""
+
+
+class EpochHandover:
+    """Makes the writes where this node may, and otherwise says who does. Methods raise VeilError."""
+
+    def __init__(self, member: LocalMember, writes: EpochWrites) -> None:
+        self._member = member
+        self._writes = writes
+        self._ready_s: dict[bytes, float] = {}
+        self._written_s: dict[tuple[bytes, str], float] = {}
+
+    @property
+    def is_writer(self) -> bool:
+        return self._member.identity.peer_id in self._writes.writers()
+
+    async def publish(self, statuses: CommitteeStatuses, made: bytes) -> ConditionVerdict:
+        """Publishes the epoch once all its members have consented."""
+        if lack := statuses.lack("consent to the new keys", lambda _, one: one.made == made) or older_nodes(self._member):
+            return verdicts.waits(lack)
+        epoch = await planned_epoch(self._member, statuses.plan, made)
+        dealer = name_in(self._member.projection, statuses.plan.dealers[0])
+        command = f"`veil key publish $VEIL_DIR/renewal/epoch --keystore FILE` on {dealer}"
+        return await self._write(made, "publish", command, partial(self._writes.publish, epoch))
+
+    async def activate(self, statuses: CommitteeStatuses, made: bytes) -> ConditionVerdict:
+        """Activates the published epoch once all its members are prepared, and workloads can be placed in it."""
+        projection, now_s, number = self._member.projection, self._member.clock.monotonic_s(), Epoch(statuses.plan.epoch)
+        lack = statuses.lack("NextKeysReady (`veil doctor` there)", lambda _, one: one.made == made and one.is_prepared)
+        if lack := lack or older_nodes(self._member):
+            return verdicts.waits(lack)
+        self._ready_s = {made: self._ready_s.get(made, now_s)}
+        waited_s = now_s - self._ready_s[made]
+        if waited_s < SETTLE_S + SETTLE_PER_NODE_S * len(projection.members()):
+            return verdicts.under_way("the committee is prepared, and nodes make their pads")
+        if (behind := left_behind(projection, number)) and waited_s < DEMANDS_PATIENCE_S:
+            return verdicts.waits(f"{behind} workloads have no demand for it yet: start their namespaces' home nodes")
+        command = f"`veil key activate {number}{' --force' if behind else ''} --keystore FILE`"
+        return await self._write(made, "activate", command, partial(self._writes.activate, number))
+
+    async def _write(self, made: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]) -> ConditionVerdict:
+        by_hand, now_s = f"a holder of KEY_ADMIN runs {command}", self._member.clock.monotonic_s()
+        if not (writers := self._writes.writers()):
+            return verdicts.needs_administrator(f"no node's account may {verb} it: {by_hand}")
+        if not self.is_writer:
+            names = " or ".join(name_in(self._member.projection, peer) for peer in writers)
+            return verdicts.waits(f"waiting for {names} to {verb} it, which needs `veil key renewal on` there; or {by_hand}")
+        if (last_s := self._written_s.get((made, verb))) is None or now_s - last_s >= WRITE_AGAIN_S:
+            await write()
+            self._written_s = {(made, verb): now_s}
+        return verdicts.waits(f"this node has asked the registry to {verb} it")

@@ -1,0 +1,70 @@
+"""A member records its ceremonies on disk, and bounds how many it begins without its operator.
+
+One member's word is enough for a ceremony, since no other can see that a share is lost. So is a departure, which an administrator
+can cause. A ceremony is therefore *unusual* unless it is the first for keys that are known to be worn, REST_S after the last one.
+"""
+
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from veil.durable import replace_file
+from veil.errors import StorageUnavailable, WireInvalid
+from veil.types import Clock
+from veil.wire.codec import decode, encode
+from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan, RenewalRecord, StandingConsent
+from veil.wire.policy import DAY_S
+
+FOLDER = "renewal"
+
+UNUSUAL_MAX = 3
+"""How many unusual ceremonies in a row a member begins."""
+
+REST_S = DAY_S
+
+
+class RenewalLedger:
+    """Keeps the record of the node in ``directory``. Methods raise OSError, and StorageUnavailable for a damaged record."""
+
+    def __init__(self, directory: Path, clock: Clock) -> None:
+        self.out = directory / FOLDER / "epoch"
+        """Where a dealer leaves the new epoch, for `veil key publish`."""
+        self._path = directory / FOLDER / "record"
+        self._clock = clock
+        self._record = RenewalRecord()
+
+    @property
+    def begun(self) -> BegunRenewal | None:
+        return self._record.begun
+
+    def follow(self, consent: StandingConsent) -> bool:
+        """Reads the record. True if the consent is new: then the counts begin again, and a stopped ceremony is forgotten."""
+        try:
+            self._record = decode(self._path.read_bytes(), RenewalRecord) if self._path.exists() else RenewalRecord()
+        except WireInvalid as error:
+            raise StorageUnavailable(f"{self._path} is damaged", hint="remove it") from error
+        if self._record.nonce == consent.nonce:
+            return False
+        begun = replace(self.begun, starts=0) if self.begun and not self.begun.stopped else None
+        self._save(RenewalRecord(nonce=consent.nonce, begun=begun))
+        return True
+
+    def allows(self, plan: RenewalPlan, *, is_worn: bool) -> bool:
+        """True if the member may begin the ceremony."""
+        return self._unusual_with(plan, is_worn) <= UNUSUAL_MAX
+
+    def begin(self, begun: BegunRenewal, *, is_worn: bool) -> None:
+        unusual, now = self._unusual_with(begun.plan, is_worn), int(self._clock.now_s())
+        self._save(replace(self._record, unusual=unusual, followed=begun.plan.follows, begun_at=now, begun=begun))
+
+    def update(self, begun: BegunRenewal | None) -> None:
+        self._save(replace(self._record, begun=begun))
+
+    def _unusual_with(self, plan: RenewalPlan, is_worn: bool) -> int:
+        last = self._record
+        is_usual = is_worn and plan.follows != last.followed and self._clock.now_s() >= last.begun_at + REST_S
+        return 0 if is_usual else last.unusual + 1
+
+    def _save(self, record: RenewalRecord) -> None:
+        replace_file(self._path, encode(record))
+        self._record = record

@@ -1,0 +1,109 @@
+"""Computes the next epoch's plan from what every node knows alike. It is pure.
+
+A seating rule says who holds the shares. Everything else follows from the seats and from the active epoch.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from veil import __version__
+from veil.ceremony.joint.limits import DEALERS_MAX, RUNS_DEFAULT
+from veil.ceremony.keyplan import ENCODING
+from veil.errors import Refused
+from veil.fhe.encoding import Encoding
+from veil.node.epochs.quorum import hands_over
+from veil.placement.promises import OrganisationOf
+from veil.store.rows import NodeRow
+from veil.types import Address, PeerId
+from veil.wire.codec import digest
+from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, allows_twins, dealers_of
+from veil.wire.nodes import KeyEpoch
+from veil.wire.peers.key_renewal import RenewalPlan
+
+DEALERS_WANTED = 3
+"""So many organisations deal, or as many as the threshold if that is more."""
+
+
+class NoPlan(Refused):
+    """The standing consent covers no next epoch."""
+
+
+class PlanFacts(NamedTuple):
+    """Holds the accepted active epoch with its encoding, the next one's number, and the registry's members."""
+
+    active: KeyEpoch
+    encoding: Encoding
+    number: int
+    members: Mapping[PeerId, NodeRow]
+    organisation_of: OrganisationOf
+
+
+class CommitteeSeats(NamedTuple):
+    """Says who holds shares, and how many of them decrypt."""
+
+    committee: tuple[PeerId, ...]
+    threshold: int
+
+
+SeatingRule = Callable[[PlanFacts], CommitteeSeats]
+"""Stands for what a standing consent covers. Raises NoPlan."""
+
+
+def same_organisations(facts: PlanFacts) -> CommitteeSeats:
+    """Keeps the threshold, and gives no organisation a further seat: every coalition that can decrypt could do so before.
+
+    The seat of a node that has left goes to its organisation's oldest other node, or lapses. That node's operator has to have
+    confirmed it, because an administrator can register a node for any account.
+    """
+    active, committee = facts.active, []
+    others = (row for row in facts.members.values() if row.peer not in active.committee and row.confirmed_operator)
+    spare = sorted(others, key=lambda row: (row.registered_rv, row.peer))
+    for peer in map(PeerId, active.committee):
+        if peer in facts.members:
+            committee.append(peer)
+        elif heir := next((row for row in spare if row.organisation == facts.organisation_of(peer)), None):
+            spare.remove(heir)
+            committee.append(heir.peer)
+    if len(committee) < (needed := min(active.threshold + 1, len(active.committee))):
+        raise NoPlan(
+            f"the committee's organisations have nodes for {len(committee)} seats, and a threshold of {active.threshold} needs "
+            f"{needed}: an organisation whose member has left adds a node, or the operators hold a ceremony"
+        )
+    return CommitteeSeats(tuple(committee), active.threshold)
+
+
+def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> RenewalPlan:
+    """Returns the plan, with the active epoch's parameters and sizes and this release's circuits. Raises NoPlan."""
+    active, seats = facts.active, rule(facts)
+    if not hands_over(active, seats.committee, facts.organisation_of):
+        raise NoPlan(
+            f"too few members of epoch {active.epoch} are left to consent to the next: the operators hold a ceremony, and each "
+            "runs `veil key accept`"
+        )
+    choosing = [circuit for circuit in active.circuits if circuit.shape == "choose"]
+    dealers, runs = _dealers(facts, seats), max(RUNS_DEFAULT, active.runs if isinstance(active, JointKeyEpoch) else 0)
+    return RenewalPlan(
+        version=__version__,
+        follows=digest(active),
+        epoch=facts.number,
+        mode="designated" if len(seats.committee) == 1 else "threshold",
+        parameters=active.parameters,
+        threshold=seats.threshold,
+        committee=seats.committee,
+        dealers=dealers,
+        runs=TWIN_RUNS if allows_twins(dealers, *seats) else runs,
+        profiles=tuple(dict.fromkeys(circuit.profile for circuit in choosing)),
+        candidates=tuple(sorted({circuit.candidates for circuit in choosing})),
+        sizes=ENCODING.resized(facts.encoding.resources, facts.encoding.reference).to_json(),
+    )
+
+
+def _dealers(facts: PlanFacts, seats: CommitteeSeats) -> tuple[PeerId, ...]:
+    """Returns members of different organisations, the last dealers first.
+
+    Up to a threshold of DEALERS_MAX their organisations hold a threshold of the seats, so their seeds show them nothing more.
+    """
+    first: dict[Address, PeerId] = {}
+    for peer in sorted(seats.committee, key=lambda peer: peer not in dealers_of(facts.active)):
+        first.setdefault(facts.members[peer].organisation, peer)
+    return tuple(sorted(list(first.values())[: min(DEALERS_MAX, max(DEALERS_WANTED, seats.threshold))]))

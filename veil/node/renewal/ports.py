@@ -1,0 +1,45 @@
+"""Defines what a renewal needs from the rest of the node, and from the registry."""
+
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
+
+from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
+from veil.fhe.circuits.spec import Parameters
+from veil.fhe.evaluation.probe import Reachable
+from veil.types import Epoch, PeerId
+from veil.wire.nodes import KeyEpoch
+
+
+class OwnKeys(NamedTuple):
+    """Says how this node stands with the epoch that it works with, and with the prepared one."""
+
+    active: KeyEpoch
+    used_part: float
+    """The part of the epoch's decisions that this node has counted, from 0 to 1."""
+    lost_share: bool
+    prepared: KeyEpoch | None
+    """The next epoch, once this node has accepted it and can do its part in it."""
+
+
+class RenewalMachine(Protocol):
+    """Does what takes child processes."""
+
+    async def probe(self, parameters: Parameters) -> Reachable:
+        """Returns this machine's determinism classes. Raises Unavailable."""
+        ...
+
+    async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
+        """Begins or resumes a ceremony. An epoch that it makes is among the node's blobs afterwards."""
+        ...
+
+
+class EpochWrites(Protocol):
+    """Makes a renewal's two writes to the registry. A call may take effect only once other nodes have made it too."""
+
+    def writers(self) -> list[PeerId]:
+        """Returns the members whose calls count."""
+        ...
+
+    async def publish(self, epoch: KeyEpoch) -> None: ...
+
+    async def activate(self, epoch: Epoch) -> None: ...

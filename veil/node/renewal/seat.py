@@ -1,0 +1,127 @@
+"""A member of the planned committee reports its class and a one-time key, deals if it is a dealer, and consents to the result."""
+
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from veil.ceremony.committee import sign_report
+from veil.ceremony.joint.files import CeremonyFiles, unfinished_epoch
+from veil.ceremony.post.leftovers import STATE
+from veil.ceremony.sealing_keys import SealingKeys
+from veil.errors import NotFound, Untrusted
+from veil.mesh.blobs import BlobStore
+from veil.node.conditions.health import ConditionVerdict
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.node.peers.member import LocalMember
+from veil.node.renewal import verdicts
+from veil.node.renewal.dealer import OwnDealer
+from veil.node.renewal.ledger import UNUSUAL_MAX, RenewalLedger
+from veil.node.renewal.ports import RenewalMachine
+from veil.node.renewal.statuses import CommitteeStatuses, name_in
+from veil.node.renewal.usability import older_nodes, planned_epoch
+from veil.types import Digest, Epoch, PeerId
+from veil.wire.dealers import decode_epoch
+from veil.wire.peers.consents import OperatorConsent
+from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan
+
+
+class OwnSeat:
+    """Does this node's part up to its consent. Methods raise VeilError and OSError."""
+
+    def __init__(self, member: LocalMember, directory: Path, machine: RenewalMachine) -> None:
+        self.ledger = RenewalLedger(directory, member.clock)
+        self.dealer = OwnDealer(member, directory, self.ledger, machine)
+        self._member = member
+        self._peer = member.identity.peer_id
+        self._directory = directory
+        self._machine = machine
+        self._consents = ConsentFiles(directory)
+        self._files = CeremonyFiles(directory / STATE)
+        self._reported: dict[RenewalPlan, str] = {}
+
+    def report(self, plan: RenewalPlan) -> str:
+        """Returns this member's report for ``plan``; empty until it is willing to begin."""
+        begun = self.ledger.begun
+        return begun.reports[plan.committee.index(self._peer)] if begun and begun.plan == plan else self._reported.get(plan, "")
+
+    async def begin(self, statuses: CommitteeStatuses) -> ConditionVerdict:
+        """Makes the report, and binds this member to the ceremony once all have one."""
+        plan, is_worn = statuses.plan, statuses.is_worn(self._peer)
+        if refusal := self._refusal(plan, is_worn=is_worn):
+            return verdicts.stopped(refusal)
+        if lack := statuses.absence(plan.committee) or older_nodes(self._member):
+            return verdicts.waits(lack)
+        if plan not in self._reported:
+            found, number = await self._machine.probe(plan.parameters), Epoch(plan.epoch)
+            sealing = (number, SealingKeys(self._directory).make(number))
+            self._reported = {plan: sign_report(self._member.identity, self._member.cluster, found, sealing)}
+        if lack := statuses.lack("a class report with a one-time key (`veil why keys` there)", statuses.has_report):
+            return verdicts.waits(lack)
+        reports = tuple(statuses.heard[peer].report for peer in plan.committee)
+        shutil.rmtree(self.ledger.out, ignore_errors=True)
+        self.ledger.begin(BegunRenewal(plan=plan, reports=reports), is_worn=is_worn)
+        return verdicts.under_way("all members have reported")
+
+    async def make(self, begun: BegunRenewal, statuses: CommitteeStatuses) -> ConditionVerdict:
+        """Deals, or waits for the epoch that all dealers name."""
+        if self._peer in begun.plan.dealers:
+            return self.dealer.advance(begun, statuses)
+        if made := statuses.made():
+            await planned_epoch(self._member, begun.plan, made)
+            self.ledger.update(replace(begun, made=made))
+        return statuses.of_dealers()
+
+    def consent(self, begun: BegunRenewal) -> bool:
+        """Consents to the epoch that was made. False if the operator has consented to another one of its number."""
+        number = Epoch(begun.plan.epoch)
+        if (said := self._consents.consents().get(number)) is None:
+            self._consents.put_consent(number, said := OperatorConsent(digest=begun.made, alone=False))
+        return said.digest == begun.made
+
+    async def leave(self, begun: BegunRenewal, active: Digest) -> None:
+        """Ends a ceremony whose plan is not the present one, or stops if the next one would be a cheat's new chance."""
+        await self.dealer.close()
+        if begun.plan.follows == active:
+            if begun.stopped:
+                return
+            if self._suspects().intersection(begun.plan.dealers):
+                said = "the plan changed before the ceremony was checked, and a new ceremony could give a cheat another chance"
+                self.ledger.update(replace(begun, stopped=f"{said}. End this one with `veil key ceremony --give-up`"))
+                return
+        if unfinished_epoch(self._directory / STATE) == begun.plan.epoch:
+            with self._files.locked():
+                self._files.discard()
+        if begun.made and begun.made not in {row.digest for row in self._member.projection.epochs()}:
+            self._drop_unpublished(begun)
+        shutil.rmtree(self.ledger.out, ignore_errors=True)
+        self.ledger.update(None)
+
+    def _drop_unpublished(self, begun: BegunRenewal) -> None:
+        self._consents.drop_consent(Epoch(begun.plan.epoch), begun.made)
+        if self._peer in begun.plan.dealers:
+            blobs = BlobStore(self._directory / "blobs")
+            with suppress(NotFound, Untrusted):
+                blobs.drop(Digest(decode_epoch(blobs.read(Digest(begun.made))).evaluation_keys))
+
+    def _refusal(self, plan: RenewalPlan, *, is_worn: bool) -> str:
+        projection = self._member.projection
+        if plan.epoch in self._consents.consents():
+            path = self._consents.consent_path(Epoch(plan.epoch))
+            return f"this node's operator has held a ceremony for it: publish that epoch, or delete {path}"
+        dealing = {row.organisation for row in projection.nodes() if row.peer in plan.dealers}
+        for peer in sorted(self._suspects().difference(plan.dealers)):  # the ceremony itself refuses a dealer
+            if (row := projection.node(peer)) is not None and row.organisation in dealing:
+                return (
+                    f"{name_in(projection, peer)} has cheated or stopped in an earlier ceremony, and another node of its "
+                    f"organisation would deal. The record is in {self._directory / STATE}"
+                )
+        if not self.ledger.allows(plan, is_worn=is_worn):
+            return f"this node has begun {UNUSUAL_MAX} unusual ceremonies in a row"
+        return ""
+
+    def _suspects(self) -> set[PeerId]:
+        """Returns the nodes that have cheated, or that may have escaped a check by stopping."""
+        stopped = {row.peer for row in self._member.projection.nodes() if self._files.stops_of(row.peer, besides=None)}
+        return stopped | {PeerId(evidence.cheat) for evidence in self._files.evidence().values()}

@@ -1,0 +1,32 @@
+"""Checks that a new epoch is the planned one, and that every node can use it."""
+
+from veil.errors import Untrusted
+from veil.node.peers.member import LocalMember
+from veil.types import Digest
+from veil.wire import compatibility
+from veil.wire.dealers import check_dealers, dealers_of, decode_epoch
+from veil.wire.nodes import KeyEpoch
+from veil.wire.peers.key_renewal import RenewalPlan
+from veil.wire.policy import least_version_in
+from veil.wire.presence import knows
+
+
+async def planned_epoch(member: LocalMember, plan: RenewalPlan, made: bytes) -> KeyEpoch:
+    """Returns the epoch of the digest ``made``. Raises Untrusted unless it is what ``plan`` asks for; NotFound, Unavailable."""
+    epoch = decode_epoch(await member.mesh.get(Digest(made)))
+    check_dealers(member.cluster, epoch)
+    signers = plan.dealers if len(plan.dealers) > 1 else ()
+    found = (epoch.epoch, epoch.mode, epoch.parameters, epoch.threshold, epoch.committee, dealers_of(epoch), epoch.seals_marks)
+    if found != (plan.epoch, plan.mode, plan.parameters, plan.threshold, plan.committee, signers, True):
+        raise Untrusted("the dealers name another epoch than this node has planned", hint="warn the other operators")
+    return epoch
+
+
+def older_nodes(member: LocalMember) -> str:
+    """Says which nodes might drop out of placement with a renewed epoch; empty if none."""
+    feature, projection = compatibility.KEY_RENEWAL, member.projection
+    if feature.is_in(least_version_in(projection.policy())):
+        return ""
+    known = {member.identity.peer_id, *(one.peer for one in member.mesh.members() if knows(feature, one.metadata))}
+    names = ", ".join(sorted(row.name for peer, row in projection.members().items() if peer not in known))
+    return names and f"every node needs Veil {feature.version} or later: update and start {names}, or remove them"
