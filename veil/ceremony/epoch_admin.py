@@ -68,10 +68,10 @@ def _carried(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, byt
     return carried
 
 
-def left_behind(projection: Projection, epoch: Epoch) -> int:
-    """Returns how many workloads can be placed in the active epoch, and could not be in ``epoch``."""
+def left_behind(projection: Projection, epoch: Epoch) -> set[ObjectId]:
+    """Returns the workloads that can be placed in the active epoch, and could not be in ``epoch``."""
     active, asking = projection.active_epoch(), dict(_asking(projection))
-    return len(_carried(projection, active.epoch, asking) - _carried(projection, epoch, asking)) if active else 0
+    return _carried(projection, active.epoch, asking) - _carried(projection, epoch, asking) if active else set()
 
 
 def _state(row: EpochRow, active: EpochRow | None) -> str:

@@ -79,15 +79,13 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
         renewing.veil("apply", "-f", str(manifest(name, extra="  confidential: true")))
         renewing.veil("rollout", "status", f"workload/{name}", "--timeout", PATIENCE)
         took_s.append(time.monotonic() - began_s)
-        renewing.veil("delete", "workload", name)
+        renewing.veil("delete", "workload", name, "--no-wait")
 
     def place_until(epoch: int) -> None:
-        def has_come() -> bool:
-            place()
-            return all(own_status(renewing, name)["keyEpoch"].get("epoch") == epoch for name in renewing.members)
-
         first, began_s = len(took_s), time.monotonic()
-        eventually(has_come, timeout_s=RENEWAL_TIMEOUT_S, what=f"epoch {epoch}")
+        while not all(own_status(renewing, name)["keyEpoch"].get("epoch") == epoch for name in renewing.members):
+            assert time.monotonic() - began_s < RENEWAL_TIMEOUT_S, renewing.veil("why", "keys").stdout
+            place()
         lasted_s = time.monotonic() - began_s
         for _ in range(4):
             place()
@@ -106,11 +104,13 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
     assert "the dealer's process ended with code -9" in (renewing.directory / "nodes/node-3/node.log").read_text()
 
     loser = next(name for name in ("node-3", "node-2") if not running[name])
-    renewing.veil("dev", "stop", loser, "--dir", str(renewing.directory))
+    node = psutil.Process(renewing.node(loser)["pids"]["node"])
+    node.terminate()
+    node.wait(UP_TIMEOUT_S)
     for path in (renewing.directory / "nodes" / loser).glob("journal.db*"):
         path.unlink()
     renewing.veil("dev", "start", loser, "--dir", str(renewing.directory), timeout_s=UP_TIMEOUT_S)
-    assert condition(renewing, loser, "FheReady") == "JournalLost"
+    eventually(lambda: condition(renewing, loser, "FheReady") == "JournalLost", what="a member without its share")
     place_until(4)
 
     assert condition(renewing, loser, "FheReady") == "InClass"

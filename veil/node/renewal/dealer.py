@@ -1,7 +1,6 @@
 """Keeps this node's dealer running until its ceremony ends. It resumes an interrupted ceremony, and repeats no failed one."""
 
 import asyncio
-import logging
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -15,8 +14,6 @@ from veil.node.renewal.ledger import RenewalLedger
 from veil.node.renewal.ports import RenewalMachine
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.wire.peers.key_renewal import BegunRenewal
-
-log = logging.getLogger(__name__)
 
 STARTS_MAX = 12
 """How often a dealer is started for one ceremony. No start is spent while another dealer's node is away."""
@@ -88,4 +85,3 @@ class OwnDealer:
 
     def _note(self, text: str) -> None:
         self._said = text
-        log.info("key ceremony: %s", text)

@@ -10,7 +10,7 @@ from veil.node.renewal import verdicts
 from veil.node.renewal.ports import EpochWrites
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
-from veil.types import Epoch
+from veil.types import Epoch, ObjectId
 
 SETTLE_S = 20.0
 SETTLE_PER_NODE_S = 1.0
@@ -30,6 +30,9 @@ class EpochHandover:
         self._member = member
         self._writes = writes
         self._ready_s: dict[bytes, float] = {}
+        """When the committee was first seen prepared."""
+        self._awaited: set[ObjectId] = set()
+        """The workloads that have lacked a demand since then. A busy cluster always has newer ones, whose home nodes run."""
         self._written_s: dict[tuple[bytes, str], float] = {}
 
     @property
@@ -51,13 +54,16 @@ class EpochHandover:
         lack = statuses.lack("NextKeysReady (`veil doctor` there)", lambda _, one: one.made == made and one.is_prepared)
         if lack := lack or older_nodes(self._member):
             return verdicts.waits(lack)
-        self._ready_s = {made: self._ready_s.get(made, now_s)}
+        behind = left_behind(projection, number)
+        if made not in self._ready_s:
+            self._ready_s, self._awaited = {made: now_s}, behind
+        self._awaited = self._awaited & behind
         waited_s = now_s - self._ready_s[made]
         if waited_s < SETTLE_S + SETTLE_PER_NODE_S * len(projection.members()):
             return verdicts.under_way("the committee is prepared, and nodes make their pads")
-        if (behind := left_behind(projection, number)) and waited_s < DEMANDS_PATIENCE_S:
-            return verdicts.waits(f"{behind} workloads have no demand for it yet: start their namespaces' home nodes")
-        command = f"`veil key activate {number}{' --force' if behind else ''} --keystore FILE`"
+        if self._awaited and waited_s < DEMANDS_PATIENCE_S:
+            return verdicts.waits(f"{len(self._awaited)} workloads have no demand for it yet: start their namespaces' home nodes")
+        command = f"`veil key activate {number}{' --force' if self._awaited else ''} --keystore FILE`"
         return await self._write(made, "activate", command, partial(self._writes.activate, number))
 
     async def _write(self, made: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]) -> ConditionVerdict:

@@ -87,7 +87,7 @@ class KeyRenewer:
         if found != self._found:
             self._found, self._found_s = found, now_s
             if self._consent is not None:
-                log.info("renewal of the keys: %s", found.message)
+                log.info("renewal of the keys: %s", found.message or "not due")
         self._next_s = now_s if self.verdict.reason == "RenewalUnderWay" else now_s + IDLE_S
 
     async def close(self) -> None:

@@ -10,11 +10,11 @@ from veil.node.renewal.dealer import PAUSE_MAX_S, STARTS_MAX
 from veil.node.renewal.handover import DEMANDS_PATIENCE_S, SETTLE_S, WRITE_AGAIN_S
 from veil.node.renewal.ledger import REST_S, UNUSUAL_MAX
 from veil.node.renewal.renewer import PATIENCE_S
-from veil.types import Epoch
+from veil.types import Epoch, ObjectId
 from veil.wire.codec import encode
 from veil.wire.dealers import TwinKeyEpoch, dealers_of
 from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import DemandEnvelope, Envelope, demand_id
+from veil.wire.objects import DemandEnvelope, Envelope, demand_id, object_id
 from veil.wire.peers.consents import OperatorConsent
 from veil.wire.presence import Presence
 
@@ -133,9 +133,9 @@ async def test_activation_waits_for_every_member_and_then_for_pads(cluster: Rene
 
 @pytest.mark.parametrize("comes", [True, False])
 async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCluster, comes: bool) -> None:
-    def encrypt(epoch: int) -> None:
-        demand = DemandEnvelope(object_id=HELLO, epoch=epoch, resources=b"r" * 32, demand=b"d" * 32)
-        cluster.world.anchor("Demand", demand_id(HELLO, Epoch(epoch)), encode(demand))
+    def encrypt(epoch: int, of: ObjectId = HELLO) -> None:
+        demand = DemandEnvelope(object_id=of, epoch=epoch, resources=b"r" * 32, demand=b"d" * 32)
+        cluster.world.anchor("Demand", demand_id(of, Epoch(epoch)), encode(demand))
 
     a, *_ = await cluster.found()
     workload = Envelope(kind="Workload", namespace="default", name="hello", uid=b"u" * 16, resources=b"r" * 32)
@@ -145,6 +145,8 @@ async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCl
     await cluster.until(lambda: a.shows("RenewalWaits", "1 workloads have no demand"))
     if comes:
         encrypt(2)
+        cluster.world.anchor("Workload", newer := object_id("default", "newer"), encode(replace(workload, name="newer")))
+        encrypt(1, newer)
     else:
         await cluster.run(DEMANDS_PATIENCE_S - 300, step_s=300)
         assert cluster.active == 1
