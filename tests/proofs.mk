@@ -19,7 +19,7 @@ test-geth: setup $(GETH) ## the chain's conformance suite, the released registri
 test-channel: setup ## a cluster with a state channel on a chain of slow blocks (two minutes)
 	@VEIL_TEST_CHANNEL=yes $(PYTEST) tests/e2e/test_channel.py
 
-test-renewal: setup ## a cluster renews its keys three times by itself, with a dealer killed, while it places workloads (ten minutes)
+test-renewal: setup ## a cluster renews its keys three times by itself, with a dealer killed, while it places workloads (a quarter of an hour)
 	@VEIL_TEST_RENEWAL=yes $(PYTEST) -s tests/e2e/placement/test_key_renewal.py
 
 test-containerd: setup $(CONTAINERD_PROGRAMS) ## the runtime's whole suite with containerd 2.4 (Go builds it first; root)

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually, restart_node
 from tests.e2e.cluster.rotation import condition, key, own_status
 from veil.ceremony.unattended.process import COMMAND
 
@@ -95,13 +95,6 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
     renewing.veil("rollout", "status", "workload/lasting", "--timeout", PATIENCE)
     running = renewing.all_containers()
     place_until(1)
-    spend(renewing, 1)
-    place_until(2)
-
-    spend(renewing, 2)
-    kill_dealer(renewing, "node-3")
-    place_until(3)
-    assert "the dealer's process ended with code -9" in (renewing.directory / "nodes/node-3/node.log").read_text()
 
     loser = next(name for name in ("node-3", "node-2") if not running[name])
     node = psutil.Process(renewing.node(loser)["pids"]["node"])
@@ -109,11 +102,18 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
     node.wait(UP_TIMEOUT_S)
     for path in (renewing.directory / "nodes" / loser).glob("journal.db*"):
         path.unlink()
-    renewing.veil("dev", "start", loser, "--dir", str(renewing.directory), timeout_s=UP_TIMEOUT_S)
-    eventually(lambda: condition(renewing, loser, "FheReady") == "JournalLost", what="a member without its share")
-    place_until(4)
-
+    with restart_node(renewing, loser):  # the command waits for a share, which only the next epoch brings
+        eventually((renewing.directory / "nodes" / loser / "sealing-keys/2.key").exists, timeout_s=120, what="a report")
+        place_until(2)
     assert condition(renewing, loser, "FheReady") == "InClass"
+
+    spend(renewing, 2)
+    kill_dealer(renewing, "node-3")
+    place_until(3)
+    assert "the dealer's process ended with code -9" in (renewing.directory / "nodes/node-3/node.log").read_text()
+
+    spend(renewing, 3)
+    place_until(4)
     assert all(containers <= renewing.containers(name) for name, containers in running.items())
     renewing.veil("scale", "workload/lasting", "--replicas", "3")
     renewing.veil("rollout", "status", "workload/lasting", "--timeout", PATIENCE)
