@@ -57,6 +57,7 @@ JOINT_EPOCHS = ReleaseFeature((0, 7, 0))  # key epochs of several dealers
 
 CLAIM_OBJECTS = ReleaseFeature((0, 8, 0))  # the claims of a StatefulSet are objects of their own
 FIRST_HAND = ReleaseFeature((0, 8, 0))  # a node gives a secret, or stops a replica, only on facts that it has seen itself
+KEY_RENEWAL = ReleaseFeature((0, 8, 0))  # nodes read every epoch that a renewal makes
 NAMED_ORGANISATIONS = ReleaseFeature((0, 8, 0))  # a workload names the organisations that may run it
 NAMESPACE_LIVES = ReleaseFeature((0, 8, 0))  # a namespace is told apart from a deleted one of its name
 NOTICES = ReleaseFeature((0, 8, 0))  # a weaker limit waits

@@ -37,7 +37,9 @@ files:
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal
   - { name: sealing-keys/, since: "0.7.0" }
-  # NUMBER.consent and NUMBER.accepted, as messages (veil/node/epochs/consent_files.py), and the empty file begun
+  # record, as a message (veil/node/renewal/ledger.py), and epoch/, a ceremony's output
+  - { name: renewal/, since: "0.8.0" }
+  # standing, NUMBER.consent and NUMBER.accepted, as messages (veil/node/epochs/consent_files.py), and the empty file begun
   - { name: consents/, since: "0.8.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
@@ -219,6 +221,11 @@ messages:
     veil/consents-answer.1: "0.8.0"
     veil/operator-consent.1: "0.8.0"
     veil/accepted-epoch.1: "0.8.0"
+    veil/renewal-plan.1: "0.8.0"
+    veil/renewal-status.1: "0.8.0"
+    veil/standing-consent.1: "0.8.0"
+    veil/begun-renewal.1: "0.8.0"
+    veil/renewal-record.1: "0.8.0"
     veil/mark-down-question.1: "8b70e16"
     veil/mark-down-answer.1: "8b70e16"
     veil/audit-question.1: "b41f7ad"
