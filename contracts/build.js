@@ -14,6 +14,8 @@ const ARTIFACTS = {
   VeilRegistry: 'src/VeilRegistry.sol',
   VeilRegistryExtension: 'src/VeilRegistryExtension.sol',
   VeilRegistryStakes: 'src/VeilRegistryStakes.sol',
+  VeilRegistryOrganisations: 'src/VeilRegistryOrganisations.sol',
+  VeilCouncil: 'src/VeilCouncil.sol',
   ERC1967Proxy: '@openzeppelin/contracts/proxy/ERC1967/ERC1967Proxy.sol',
   TimelockController: '@openzeppelin/contracts/governance/TimelockController.sol',
   VeilGovernor: 'src/VeilGovernor.sol',
@@ -54,7 +56,7 @@ for (const problem of result.errors || []) console.error(problem.formattedMessag
 if ((result.errors || []).some((problem) => problem.severity === 'error' || problem.sourceLocation?.file?.startsWith('src/'))) process.exit(1)
 
 // What a registry answers to: its own functions and, behind its fallback, those of its extensions.
-const EXTENSIONS = ['VeilRegistryExtension', 'VeilRegistryStakes']
+const EXTENSIONS = ['VeilRegistryExtension', 'VeilRegistryStakes', 'VeilRegistryOrganisations']
 function reachable(abi) {
   const key = (item) => `${item.type} ${item.name} ${(item.inputs || []).map((part) => part.type)}`
   const all = [...abi, ...EXTENSIONS.flatMap((name) => result.contracts[ARTIFACTS[name]][name].abi)]
@@ -62,7 +64,7 @@ function reachable(abi) {
 }
 
 // What the sources say of each function, for docs/reference/contract.md.
-const DESCRIBED = { VeilRegistry: [...EXTENSIONS, 'VeilRegistry'], VeilChannel: ['VeilChannel'] }
+const DESCRIBED = { VeilRegistry: [...EXTENSIONS, 'VeilRegistry'], VeilChannel: ['VeilChannel'], VeilCouncil: ['VeilCouncil'] }
 function natspec(names) {
   const said = {}
   for (const part of names.map((name) => result.contracts[`src/${name}.sol`][name])) {

@@ -9,7 +9,6 @@ abstract contract Access is Namespaces {
     uint256 public constant HOME_PEERS_MAX = 3;
 
     event AccessChanged(uint64 indexed rv, bytes16 indexed namespace, address indexed account, uint8 rights);
-    event NamespaceOwnerChanged(uint64 indexed rv, bytes32 indexed id, address indexed owner, bytes32 role);
     event HomePeersChanged(uint64 indexed rv, bytes16 indexed namespace, address indexed by, bytes32[] peerIDs);
     event DecisionLimitChanged(uint64 indexed rv, bytes16 indexed namespace, address indexed by, uint32 perEpoch);
     event NamespacesRestricted(uint64 indexed rv, bool indexed restricted, address indexed by);

@@ -2,12 +2,11 @@
 pragma solidity ^0.8.24;
 
 import {Membership} from "./Membership.sol";
-import {Node, NodeStatus, nodesStorage, placementsStorage, stakesStorage} from "./Storage.sol";
+import {Node, NodeStatus, nodesStorage, stakesStorage} from "./Storage.sol";
 
 /// @title How a node becomes a member, and how it leaves
 abstract contract Admission is Membership {
     event NodeLabelsChanged(uint64 indexed rv, bytes32 indexed peerID, address indexed by, bytes32 digest);
-    event OrganisationChanged(uint64 indexed rv, address indexed operator, address indexed organisation);
 
     error NotProven(bytes32 peerID);
     error NotConfirmed(bytes32 peerID, address operator);
@@ -30,9 +29,8 @@ abstract contract Admission is Membership {
         if (n.status != NodeStatus.Pending) revert WrongNodeStatus(peerID, n.status);
         if (!n.proven) revert NotProven(peerID);
         if (nodesStorage().unconfirmed[peerID]) revert NotConfirmed(peerID, n.operator);
-        _enrol(n.operator, n.operator);
-        placementsStorage().since[peerID] = placementsStorage().next;
-        _setStatus(peerID, n, NodeStatus.Active);
+        if (_isFounded() && !_isOperator(n.operator)) _requireFree(n.operator, address(0));
+        _activate(peerID, n, n.operator);
     }
 
     /// @notice Whether a Pending node was registered by an administrator and still needs its operator's proveNode or
@@ -71,9 +69,7 @@ abstract contract Admission is Membership {
     /// @notice Remove a node at once, such as a node whose operator is gone. A member with a stake or an open
     /// dispute becomes Leaving: the stake still belongs to its operator and can still be slashed.
     function removeNode(bytes32 peerID) external whenNotPaused onlyRole(NODE_ADMIN) {
-        Node storage n = _known(peerID);
-        bool liable = stakesStorage().bonds[peerID].amount != 0 || stakesStorage().bonds[peerID].disputes != 0;
-        _setStatus(peerID, n, liable && _isMember(n.status) ? NodeStatus.Leaving : NodeStatus.Gone);
+        _remove(peerID);
     }
 
     /// @notice Vouch for a node's labels by their digest. An administrator or the node's operator may call this. The event
@@ -86,14 +82,6 @@ abstract contract Admission is Membership {
     /// @notice The digest of a node's labels that was set last, 0 for none.
     function nodeLabels(bytes32 peerID) external view returns (bytes32) {
         return nodesStorage().labels[peerID];
-    }
-
-    /// @dev Call this before `operator` gets a member. With its first one it joins `organisation`. Only an approval names a new
-    /// organisation, so handing nodes between accounts never makes more of them.
-    function _enrol(address operator, address organisation) internal {
-        if (_isOperator(operator) || _organisation(operator) == organisation) return;
-        nodesStorage().organisations[operator] = organisation;
-        _record(OrganisationChanged.selector, _topic(operator), _topic(organisation), "");
     }
 
     function _label(bytes32 peerID, bytes32 digest) internal {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
-import {AccessControlUpgradeable} from "@openzeppelin/contracts-upgradeable/access/AccessControlUpgradeable.sol";
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
-import {HeadChain} from "./HeadChain.sol";
+import {Roster} from "./Roster.sol";
 import {
     Bond,
     Node,
@@ -12,11 +11,12 @@ import {
     StakesStorage,
     nodesStorage,
     pauseStorage,
+    placementsStorage,
     stakesStorage
 } from "./Storage.sol";
 
 /// @title What the registry and its extensions share: roles, pauses, limits, and what becomes of a node and its stake
-abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpgradeable {
+abstract contract Membership is Roster, PausableUpgradeable {
     /// @notice A proof of possession: an Ed25519 signature.
     uint256 public constant PROOF_BYTES = 64;
     /// @notice May approve, cordon and remove nodes.
@@ -42,7 +42,6 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
     error PlainEther();
     /// @dev `field`: the argument's name, in ASCII.
     error ZeroValue(bytes32 field);
-    error TooMuch(bytes32 field, uint256 given, uint256 limit);
 
     /// @dev The operator of an Active or Cordoned node: a cordoned node takes no new work and keeps its duties.
     modifier onlyMember() {
@@ -70,16 +69,6 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
 
     function _requireNotHalted() internal view {
         if (_halted()) revert EnforcedPause();
-    }
-
-    /// @dev An organisation is known by the account that an administrator approved.
-    function _organisation(address account) internal view returns (address) {
-        address organisation = nodesStorage().organisations[account];
-        return organisation == address(0) ? account : organisation;
-    }
-
-    function _isOperator(address account) internal view returns (bool) {
-        return nodesStorage().membersOf[account] != 0;
     }
 
     function _isMember(NodeStatus status) internal pure returns (bool) {
@@ -126,11 +115,13 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
             s.members += 1;
             if (operator != organisation) s.handedOn[organisation] += 1;
             if (own != 0) s.further += 1;
+            if (_isFounded()) _grantRole(_roleOf(organisation), operator);
         } else {
             s.membersOf[operator] -= 1;
             s.members -= 1;
             if (operator != organisation) s.handedOn[organisation] -= 1;
             if (own != 1 && s.further != 0) s.further -= 1;
+            if (_isFounded() && !_isOperator(operator)) _revokeRole(_roleOf(organisation), operator);
         }
     }
 
@@ -143,10 +134,28 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
         }
         Node storage n = nodesStorage().nodes[peerID];
         if (n.status != NodeStatus.None) revert NodeExists(peerID);
+        _makePending(peerID, n, operator, proof);
+    }
+
+    function _makePending(bytes32 peerID, Node storage n, address operator, bytes memory proof) internal {
         n.operator = operator;
         n.status = NodeStatus.Pending;
         n.proven = proof.length != 0;
         _record(NodeRegistered.selector, peerID, _topic(operator), abi.encode(proof));
+    }
+
+    /// @dev `organisation`: the one that an operator joins with its first member.
+    function _activate(bytes32 peerID, Node storage n, address organisation) internal {
+        _enrol(n.operator, organisation);
+        placementsStorage().since[peerID] = placementsStorage().next;
+        _setStatus(peerID, n, NodeStatus.Active);
+        _list(peerID, n.operator);
+    }
+
+    function _remove(bytes32 peerID) internal {
+        Node storage n = _known(peerID);
+        bool liable = stakesStorage().bonds[peerID].amount != 0 || stakesStorage().bonds[peerID].disputes != 0;
+        _setStatus(peerID, n, liable && _isMember(n.status) ? NodeStatus.Leaving : NodeStatus.Gone);
     }
 
     function _endOperatorOffer(bytes32 peerID) internal returns (bool wasOpen) {
@@ -189,6 +198,7 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
             n.status = status;
         }
         _record(NodeStatusChanged.selector, peerID, _topic(operator), abi.encode(status));
+        if (was && !becomes) _unlist(peerID, _organisation(operator));
     }
 
     /// @dev A node's stake becomes its operator's, or its payee's, to withdraw: at once if it was never a member, else when it is

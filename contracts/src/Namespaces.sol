@@ -17,6 +17,7 @@ abstract contract Namespaces is Membership {
     /// @notice A right: apply, beside RIGHT_EDIT, objects that make nodes decide about placements.
     uint8 public constant RIGHT_REQUEST = 4;
 
+    event NamespaceOwnerChanged(uint64 indexed rv, bytes32 indexed id, address indexed owner, bytes32 role);
     event RightsEnded(uint64 indexed rv, bytes16 indexed namespace, address indexed by, uint64 tenure);
     /// @dev `owner` 0: the offer has ended.
     event NamespaceOffered(uint64 indexed rv, bytes16 indexed namespace, address indexed owner, bytes32 role, address by);

@@ -67,7 +67,7 @@ abstract contract Objects is Namespaces {
         bool exists = owner != address(0);
         uint48 last = r.generation;
         if (!exists && kind == KIND_NAMESPACE) {
-            _requireNewNamespace(id);
+            owner = _firstOwner(id);
         } else {
             Record storage ns = _requireWriter(kind, id);
             if (!exists) _enter(ns, id);
@@ -75,7 +75,7 @@ abstract contract Objects is Namespaces {
         if ((exists ? last : 0) != expectedGeneration) revert StaleGeneration(id, expectedGeneration, exists ? last : 0);
         if (exists && r.deleting) revert BeingDeleted(kind, id);
         if (!exists) {
-            owner = msg.sender;
+            if (kind != KIND_NAMESPACE) owner = msg.sender;
             r.owner = owner;
         }
         generation = last + 1;
@@ -172,9 +172,17 @@ abstract contract Objects is Namespaces {
         if (kind != KIND_NAMESPACE && id << 128 == 0) revert ZeroValue("id");
     }
 
-    function _requireNewNamespace(bytes32 id) private view {
+    /// @dev In a founded cluster a member's new namespace belongs to its organisation's role. Readers learn the role by the event.
+    function _firstOwner(bytes32 id) private returns (address owner) {
         if (id << 128 != 0) revert NotNamespaceId(id);
-        if (objectsStorage().restricted && !hasRole(REQUESTER, msg.sender)) revert NotRequester(msg.sender);
+        if (!_isFounded() || !_isOperator(msg.sender)) {
+            if (objectsStorage().restricted && !hasRole(REQUESTER, msg.sender)) revert NotRequester(msg.sender);
+            return msg.sender;
+        }
+        bytes32 role = _roleOf(_organisation(msg.sender));
+        owner = roleAddress(role);
+        objectsStorage().ownerRoles[owner] = role;
+        _record(NamespaceOwnerChanged.selector, id, _topic(owner), abi.encode(role));
     }
 
     function _enter(Record storage ns, bytes32 id) private {

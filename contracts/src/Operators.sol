@@ -71,9 +71,15 @@ abstract contract Operators is Admission {
         if (_isMember(n.status)) {
             // Else it keeps the short wait for its next anchor that it had with more nodes (VeilChannel).
             s.tookOver[former] = uint64(block.timestamp);
+            address organisation = _organisation(former);
+            if (_isFounded()) _requireFree(msg.sender, organisation);
             _count(former, false);
-            _enrol(msg.sender, _organisation(former));
+            _enrol(msg.sender, organisation);
             _count(msg.sender, true);
+            if (_organisation(msg.sender) != organisation) {
+                _unlist(peerID, organisation);
+                _list(peerID, msg.sender);
+            }
         }
         n.operator = msg.sender;
     }

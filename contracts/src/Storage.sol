@@ -13,6 +13,7 @@ bytes32 constant DISPUTES_SLOT = 0x1c4641b9d8c9086c62d7eef7e26f786325cfa9bb13839
 bytes32 constant POLICY_SLOT = 0x8ba7ce3ec4942cc6152733599d3900956d977bc7a46f20d902cf234ddf804600;
 bytes32 constant EPOCHS_SLOT = 0xf9f88847ab6f7dfd4a67f1322c96ce875b0bf7cd8a707d596a1e6362dea4c800;
 bytes32 constant PAUSE_SLOT = 0x33c89dd5fd75920659dcb1a47060db487033b8cf7e4019480c7786f8f2d74000;
+bytes32 constant ORGANISATIONS_SLOT = 0x833b7dd380c7f4f56ccc498bab9ec81303bfede16f507f7e370b6974b64a6000;
 
 enum NodeStatus {
     None,
@@ -208,6 +209,31 @@ struct PauseStorage {
     uint64 since;
 }
 
+/// @dev `joined`: its number in the order of joining, 0 for no record. `seat`: the node that may hold its key share and its
+/// validator; of a witness, its peer. `offeredKey`: the account that may become `key`.
+struct Organisation {
+    bytes32 name;
+    address key;
+    uint64 joined;
+    bool witness;
+    bytes32 seat;
+    bytes32 validator;
+    address offeredKey;
+}
+
+/// @dev `council`: 0 unless the cluster was founded. `joined`: the last number given. `places`: where a member stands in its
+/// organisation's `nodes`, from 1.
+struct OrganisationsStorage {
+    address council;
+    uint64 joined;
+    address[] present;
+    mapping(address organisation => Organisation) records;
+    mapping(address organisation => bytes32[]) nodes;
+    mapping(bytes32 peerID => uint256) places;
+    mapping(bytes32 name => bool) named;
+    mapping(bytes32 peerID => bool) witnesses;
+}
+
 function headStorage() pure returns (Head storage s) {
     assembly {
         s.slot := HEAD_SLOT
@@ -259,5 +285,11 @@ function epochsStorage() pure returns (EpochsStorage storage s) {
 function pauseStorage() pure returns (PauseStorage storage s) {
     assembly {
         s.slot := PAUSE_SLOT
+    }
+}
+
+function organisationsStorage() pure returns (OrganisationsStorage storage s) {
+    assembly {
+        s.slot := ORGANISATIONS_SLOT
     }
 }

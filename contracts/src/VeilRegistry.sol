@@ -12,8 +12,8 @@ import {PauseStorage, StakeTerms, pauseStorage, placementsStorage, stakesStorage
 /// @title Veil's registry: what strangers who run a cluster together agree on
 /// @notice Objects, membership, the placement log and policy, behind a UUPS proxy. Every write is O(1), and every event is
 /// in the hash chain of head(). One contract's code is limited to 24,576 bytes: it passes the calls that it does not know
-/// to VeilRegistryExtension, which passes on to VeilRegistryStakes. All three use the proxy's storage. Each has the next one's address
-/// in its code, so that one upgrade replaces all.
+/// to VeilRegistryExtension, from there to VeilRegistryStakes and to VeilRegistryOrganisations. All four use the proxy's storage.
+/// Each has the next one's address in its code, so that one upgrade replaces all.
 contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgradeable {
     /// @notice May pause once, for PAUSE_MAX_S, and nothing else.
     bytes32 public constant GUARDIAN = keccak256("GUARDIAN");
@@ -23,7 +23,6 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
     uint32 private constant RESOLVE_PERIOD_S = 3 days;
     uint128 private constant DISPUTE_BOND = 0.01 ether;
 
-    event RoleChanged(uint64 indexed rv, bytes32 indexed role, address indexed account, bool held, address by);
     event RoleAdminSet(uint64 indexed rv, bytes32 indexed role, bytes32 indexed adminRole, address by);
     event PauseChanged(uint64 indexed rv, bool indexed paused, address indexed by);
     event CodeChanged(uint64 indexed rv, address indexed implementation, address indexed by);
@@ -110,20 +109,6 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
     }
 
     // What OpenZeppelin keeps is told twice: by its own event, for tools, and by one of the chain, for readers.
-
-    function _grantRole(bytes32 role, address account) internal override returns (bool changed) {
-        changed = super._grantRole(role, account);
-        if (changed) _roleChanged(role, account, true);
-    }
-
-    function _revokeRole(bytes32 role, address account) internal override returns (bool changed) {
-        changed = super._revokeRole(role, account);
-        if (changed) _roleChanged(role, account, false);
-    }
-
-    function _roleChanged(bytes32 role, address account, bool held) private {
-        _record(RoleChanged.selector, role, _topic(account), abi.encode(held, msg.sender));
-    }
 
     function _setRoleAdmin(bytes32 role, bytes32 adminRole) internal override {
         super._setRoleAdmin(role, adminRole);

@@ -7,6 +7,7 @@ import {
     Head,
     NodesStorage,
     ObjectsStorage,
+    OrganisationsStorage,
     PauseStorage,
     PlacementsStorage,
     PolicyStorage,
@@ -24,4 +25,5 @@ contract Layout {
     PolicyStorage private policy;
     EpochsStorage private epochs;
     PauseStorage private pause;
+    OrganisationsStorage private organisations;
 }

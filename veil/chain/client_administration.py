@@ -4,6 +4,8 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any
 
+from eth_utils.address import to_checksum_address
+
 from veil.chain.contract import Contract
 from veil.chain.events import logs
 from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, StakeTerms, role_id
@@ -32,12 +34,19 @@ class AdministrationClient:
 
         Organisations, added evidence, and leaving during a guardian's pause came in the same release.
         """
-        return await self._read_newer("organisationOf", NOBODY) is not None
+        return await self.read_newer("organisationOf", NOBODY) is not None
 
-    async def _read_newer(self, function: str, *args: Any) -> Any:
+    async def read_newer(self, function: str, *args: Any) -> Any:
         """Returns the value of a view that refuses nothing, or None if the registry's code is too old to have it."""
         try:
             return await self._contract.read(function, *args)
+        except Refused:
+            return None
+
+    async def council(self) -> Address | None:
+        """Returns the address of a founded cluster's council, or None where an administrator runs the registry."""
+        try:
+            return _named(to_checksum_address(await self._contract.read_plain("council")))
         except Refused:
             return None
 
@@ -63,7 +72,7 @@ class AdministrationClient:
 
     async def offered_owner(self, namespace: NamespaceId) -> Address | None:
         """Returns the account that may accept the namespace, or a role's address; None without an offer."""
-        return _named(await self._read_newer("offeredOwner", namespace))
+        return _named(await self.read_newer("offeredOwner", namespace))
 
     async def namespace_owner(self, namespace: NamespaceId) -> NamespaceOwner:
         address, role = await self._contract.read("ownerOf", namespace)
@@ -126,11 +135,11 @@ class AdministrationClient:
 
     async def offered_operator(self, peer: PeerId) -> Address | None:
         """Returns the account that may accept the node, or None without an offer."""
-        return _named(await self._read_newer("offeredOperator", peer))
+        return _named(await self.read_newer("offeredOperator", peer))
 
     async def awaits_operator(self, peer: PeerId) -> bool:
         """True if an administrator registered the node, and cannot approve it until its operator confirms."""
-        return bool(await self._read_newer("awaitsOperator", peer))
+        return bool(await self.read_newer("awaitsOperator", peer))
 
     async def reassign_node(self, peer: PeerId, operator: Address) -> None:
         """Replaces a squatter's Pending registration by one for ``operator``, without a proof. Only an administrator may."""
@@ -140,7 +149,7 @@ class AdministrationClient:
 
     async def organisation_of(self, account: Address) -> Address:
         """Returns the approved account from which ``account`` took over its first node, else ``account`` itself."""
-        return _named(await self._read_newer("organisationOf", account)) or account
+        return _named(await self.read_newer("organisationOf", account)) or account
 
     async def take_turn(self, shard: Shard) -> int:
         receipt = await self._send("takeTurn", shard)
@@ -159,11 +168,11 @@ class AdministrationClient:
 
         A registry of a release before payees pays operators.
         """
-        return _named(await self._read_newer("payeeOf", peer))
+        return _named(await self.read_newer("payeeOf", peer))
 
     async def _knows_payees(self) -> bool:
         """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
-        return await self._read_newer("payeeOf", bytes(32)) is not None
+        return await self.read_newer("payeeOf", bytes(32)) is not None
 
     async def _require_payees(self) -> None:
         if not await self._knows_payees():
@@ -200,7 +209,7 @@ class AdministrationClient:
 
     async def dispute_bond(self) -> int:
         """Returns what a dispute needs now, in wei: less than :meth:`stake_terms` says while a higher bond waits."""
-        bond = await self._read_newer("disputeBond")
+        bond = await self.read_newer("disputeBond")
         return (await self.stake_terms()).dispute_bond_wei if bond is None else int(bond)
 
     async def stake_of(self, peer: PeerId) -> Bond:

@@ -5,7 +5,7 @@ Names and types come from the artifact's ABI; a wrong name or type fails here, n
 
 import asyncio
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from eth_abi.abi import decode as abi_decode
@@ -97,14 +97,20 @@ def _functions(artifact: str) -> dict[str, tuple[bytes, list[str]]]:
 
 def mark_down_message(chain_id: int, registry: Address, peer: PeerId, incarnation: int) -> dict[str, Any]:
     """Returns what an operator signs to accuse a node: an EIP-712 message, ``MarkDown(bytes32 peerID,uint64 incarnation)``."""
+    fields = {"peerID": ("bytes32", bytes(peer)), "incarnation": ("uint64", incarnation)}
+    return registry_message(chain_id, registry, "MarkDown", fields)
+
+
+def registry_message(chain_id: int, registry: Address, kind: str, fields: Mapping[str, tuple[str, Any]]) -> dict[str, Any]:
+    """Returns an EIP-712 message in the registry's domain. ``fields`` has each one's type and value."""
     return {
         "types": {
             "EIP712Domain": _fields(name="string", version="string", chainId="uint256", verifyingContract="address"),
-            "MarkDown": _fields(peerID="bytes32", incarnation="uint64"),
+            kind: _fields(**{name: of for name, (of, _) in fields.items()}),
         },
-        "primaryType": "MarkDown",
+        "primaryType": kind,
         "domain": {"name": "Veil", "version": "1", "chainId": chain_id, "verifyingContract": registry},
-        "message": {"peerID": bytes(peer), "incarnation": incarnation},
+        "message": {name: value for name, (_, value) in fields.items()},
     }
 
 

@@ -7,6 +7,7 @@ from typing import Protocol
 
 from veil.chain.administration import Administration
 from veil.chain.records import DisputeStatus, ObjectState
+from veil.store.rows import OrganisationRow
 from veil.types import Address, ClusterId, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
 
 ENVELOPE_MAX_BYTES = 512
@@ -99,6 +100,22 @@ class OrganisationChanged:
     rv: int
     operator: Address
     organisation: Address
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OrganisationRecorded:
+    """An organisation's record began or changed, or it ended: then ``joined`` is 0."""
+
+    rv: int
+    record: OrganisationRow
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CouncilChanged:
+    """The cluster was founded with this council, or got it in place of another."""
+
+    rv: int
+    council: Address
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -315,6 +332,8 @@ ChainEvent = (
     | ObjectDeleted
     | NodeRegistered
     | OrganisationChanged
+    | OrganisationRecorded
+    | CouncilChanged
     | NodeInfoPublished
     | NodeStatusChanged
     | NodeMarkedDown

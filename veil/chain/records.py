@@ -34,6 +34,11 @@ def role_address(role: bytes) -> Address:
     return Address(to_checksum_address(bytes(keccak(preimage))[:20]))
 
 
+def organisation_role(organisation: Address) -> bytes:
+    """Returns the role that owns an organisation's namespaces in a founded cluster. Its member nodes' accounts hold it."""
+    return bytes(keccak(abi_encode(["bytes32", "address"], [b"veil.organisation", organisation])))
+
+
 def note_subject(assignment: Digest) -> Digest:
     """Returns the subject of a dispute over a note; no append and no leaf has the same."""
     return Digest(bytes(keccak(abi_encode(["string", "bytes32"], ["note", assignment]))))
@@ -151,3 +156,13 @@ class Dispute:
     deadline_s: int
     status: DisputeStatus
     bond_wei: int
+
+
+class InvitationStatus(StrEnum):
+    NONE = "None"
+    OPEN = "Open"
+    REQUESTED = "Requested"
+    ADMITTED = "Admitted"
+    REVOKED = "Revoked"
+    """Its inviter revoked it, or is no member any more."""
+    EXPIRED = "Expired"

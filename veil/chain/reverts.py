@@ -12,8 +12,9 @@ from eth_hash.auto import keccak
 from veil.chain import artifacts
 from veil.chain.arguments import wrong_argument
 from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.organisation_names import name_in
 from veil.chain.ports import NODE_STATUSES
-from veil.chain.records import DisputeStatus, EpochStatus, role_id
+from veil.chain.records import DisputeStatus, EpochStatus, InvitationStatus, role_id
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, NotYet, Refused, VeilError
 from veil.identity import peer_id_text
 from veil.types import PeerId
@@ -26,6 +27,7 @@ _REASON = bytes.fromhex("08c379a0")
 
 _READ_AGAIN = "another writer changed it first: read it again, then repeat your change"
 _ASK = "sign with the account that may do this, or ask its owner"
+_LIST = "see `veil organisation list`"
 _GRANT = "ask its owner (see `veil describe namespace`) to run `veil namespace rights grant NAMESPACE ACCOUNT edit request`"
 
 
@@ -128,6 +130,29 @@ _MEANINGS: dict[str, Meaning] = {
         AlreadyExists, "node {0} was already judged for both receipts", "a new accusation needs a third receipt"
     ),
     "NothingAtStake": Meaning(Conflict, "node {0} has no stake", "the policy can require one: `veil policy stake-terms`"),
+    "AccountTaken": Meaning(Conflict, "{0} belongs to the organisation {1}", "use a new account"),
+    "PeerTaken": Meaning(Conflict, "peer {0} is already a node or a witness", "use a new peer key"),
+    "UnknownOrganisation": Meaning(NotFound, "the registry has no record of the organisation {0}", _LIST),
+    "NotOrganisationKey": Meaning(Forbidden, "{1} is not the key of the organisation {0}", "name its key with --keystore"),
+    "NotSeat": Meaning(Forbidden, "{0} is not the account of a seat or a witness", _LIST),
+    "NotOwnNode": Meaning(Conflict, "node {0} is no member node of the organisation {1}", _LIST),
+    "WrongName": Meaning(InvalidInput, "{0} cannot be the name of an organisation", "use a DNS label that begins with a letter"),
+    "NameTaken": Meaning(AlreadyExists, "an organisation or a witness already has the name {0}", "choose another name"),
+    "LastOrganisation": Meaning(Conflict, "{0} is the cluster's last organisation", "to end the cluster, stop its nodes"),
+    "NotCouncil": Meaning(Forbidden, "{0} is not the council", "ask a member for an invitation"),
+    "NotFounded": Meaning(Conflict, "an administrator runs this registry, and it has no council", "see `veil node leave`"),
+    "NotNew": Meaning(Conflict, "the registry already has members or a council", "found a cluster with a new registry"),
+    "NoVote": Meaning(Forbidden, "{0} casts no organisation's vote", "use the seat's node, or name the key with --keystore"),
+    "StaleRound": Meaning(
+        Conflict, "the council has made this call {1} times, not {0}", "other votes sufficed: check the result"
+    ),
+    "NeedsInvitation": Meaning(Forbidden, "a vote for a call admits no joiner", "invite it"),
+    "WrongInvitationStatus": Meaning(
+        Conflict, "invitation {0} has status {1}, which does not allow this step", "check the invitation, or make a new one"
+    ),
+    "NotInviter": Meaning(Forbidden, "the organisation of {1} did not make invitation {0}", "ask the inviter"),
+    "NotSignedBy": Meaning(Forbidden, "{0} has not signed this request for this invitation", "ask for a new invitation"),
+    "AnotherRequest": Meaning(Conflict, "invitation {0} has another request", "look at the invitation again"),
     "EnforcedPause": Meaning(Refused, "the registry is paused", "a guardian's pause ends by itself; an administrator can end it"),
 }
 
@@ -140,7 +165,7 @@ def meaning_of(error: str) -> Meaning | None:
 @functools.cache
 def _selectors() -> dict[bytes, tuple[str, list[dict[str, str]]]]:
     result = {}
-    for item in (item for contract in ("VeilChannel", "VeilRegistry") for item in artifacts.load(contract).abi):
+    for item in (item for contract in ("VeilCouncil", "VeilChannel", "VeilRegistry") for item in artifacts.load(contract).abi):
         if item["type"] == "error":
             types = [part["type"] for part in item["inputs"]]
             result[bytes(keccak(f"{item['name']}({','.join(types)})".encode())[:4])] = (item["name"], item["inputs"])
@@ -187,7 +212,12 @@ def from_refusal(error: RpcRefused, call: bytes = b"") -> VeilError | None:
     return None
 
 
-_ENUMS = {"enum NodeStatus": NODE_STATUSES, "enum EpochStatus": tuple(EpochStatus), "enum DisputeStatus": tuple(DisputeStatus)}
+_ENUMS = {
+    "enum NodeStatus": NODE_STATUSES,
+    "enum EpochStatus": tuple(EpochStatus),
+    "enum DisputeStatus": tuple(DisputeStatus),
+    "enum InvitationStatus": tuple(InvitationStatus),
+}
 
 
 def _text(value: Any, part: dict[str, str]) -> str:
@@ -197,6 +227,8 @@ def _text(value: Any, part: dict[str, str]) -> str:
         return str(names[value])
     if part["name"] in ("peerID", "accused"):
         return peer_id_text(PeerId(value))
+    if part["name"] == "label" and name_in(value):
+        return name_in(value)
     if isinstance(value, bytes):
         return _ROLES.get(value, "0x" + value.hex()) if part["name"] == "neededRole" else "0x" + value.hex()
     return str(value)

@@ -33,12 +33,14 @@ from veil.store.rows import (
     NodeRows,
     NoticeRow,
     ObjectRow,
+    OrganisationRow,
     ProjectionCursor,
 )
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
+    COUNCIL,
     DELETED,
     ENDED,
     EPOCHS,
@@ -50,6 +52,7 @@ from veil.store.tables import (
     NODES,
     NOTICES,
     OBJECTS,
+    ORGANISATION_RECORDS,
     ORGANISATIONS,
     OWNER_ROLES,
     POLICY,
@@ -61,7 +64,7 @@ from veil.store.tables import (
     Table,
     Tables,
 )
-from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from
+from veil.store.writer import Writer, block_from, namespace_from, node_from, notice_from, object_from, organisation_from
 from veil.types import Address, ClusterId, Digest, NamespaceId, ObjectId, PeerId, Term, namespace_of
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of
@@ -183,7 +186,7 @@ class Projection:
         self._revisions.update(writer.changed)
         for name in writer.changed:
             self._known.pop(name, None)
-        if ORGANISATIONS.name in writer.changed:
+        if {ORGANISATIONS.name, ORGANISATION_RECORDS.name} & writer.changed:
             self._known.pop(NODES.name, None)
         if writer.touched or NAMESPACES.name in writer.changed:
             self._look_ahead(writer.touched)
@@ -408,6 +411,26 @@ class Projection:
         """The account that stands for ``account`` wherever operators are counted."""
         row = self._once(ORGANISATIONS.name, account, lambda: self._tables.read(ORGANISATIONS, account))
         return Address(row[1]) if row else account
+
+    def organisations(self) -> tuple[OrganisationRow, ...]:
+        """Returns one record for each organisation and witness, oldest first.
+
+        A registry that an administrator runs stores a record at its first change. Until then it follows from the oldest member.
+        """
+
+        def read() -> tuple[OrganisationRow, ...]:
+            found: dict[Address, OrganisationRow] = {}
+            for node in self.members().values() if self.council() is None else ():
+                found.setdefault(node.organisation, OrganisationRow(id=node.organisation, key=node.operator, seat=node.peer))
+            stored = sorted(map(organisation_from, self._tables.scan(ORGANISATION_RECORDS)), key=lambda row: row.joined)
+            return tuple((found | {row.id: row for row in stored}).values())
+
+        return self._once(NODES.name, "organisations", read)
+
+    def council(self) -> Address | None:
+        """Returns the council of a founded cluster, or None where an administrator runs the registry."""
+        row = self._once(COUNCIL.name, "", lambda: self._tables.read(COUNCIL, 1))
+        return Address(row[1]) if row else None
 
     def epochs(self) -> list[EpochRow]:
 

@@ -137,6 +137,27 @@ class NodeRows(tuple[NodeRow, ...]):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class OrganisationRow:
+    """Holds the record of an organisation or a witness. ``id`` is what :attr:`NodeRow.organisation` gives."""
+
+    id: Address
+    name: str = ""
+    key: Address
+    seat: PeerId
+    """The node that may hold its key share and its validator. Of a witness it is the peer, which is no node."""
+    joined: int = 0
+    """Its number in the order of joining; 0 while the registry stores no record of it."""
+    validator: bytes = b""
+    witness: bool = False
+    offered_key: Address | None = None
+
+    @property
+    def shown(self) -> str:
+        """Returns its name, or its id while it has none."""
+        return self.name or self.id
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class NamespaceRow:
     """What the registry says of a namespace beside its object: its home nodes, and the decisions of one key epoch that it may
     use (0 for no limit of its own).

@@ -45,6 +45,9 @@ NAMESPACES = Table("namespaces", ("namespace", "homes", "decision_limit", "await
 ORGANISATIONS = Table("organisations", ("account", "organisation"), 1)
 """An account without a row is its own organisation."""
 
+_RECORD = ("id", "name", "key", "seat", "joined", "validator", "witness", "offered_key")
+ORGANISATION_RECORDS = Table("organisation_records", _RECORD, 1)
+COUNCIL = Table("council", ("one", "council"), 1)
 OWNER_ROLES = Table("owner_roles", ("owner", "role"), 1)
 """The addresses that stand for roles. The registry learns one when a namespace is first given to that role, and so do readers."""
 
@@ -72,7 +75,7 @@ LIVES = Table("lives", ("namespace", "name", "generation", "line", "before"), 1)
 
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
-_OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
+_OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS, ORGANISATION_RECORDS, COUNCIL)
 _OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
 TABLES = {table.name: table for table in (*_ALL, NOTICES)}

@@ -4,6 +4,7 @@ A :class:`Writer` lives for one transaction (:meth:`veil.store.projection.Projec
 """
 
 import sqlite3
+from dataclasses import astuple
 from typing import Any
 
 import msgspec
@@ -11,10 +12,22 @@ import msgspec
 from veil.errors import HeadMismatch
 from veil.store.envelopes import leaves_data_behind
 from veil.store.lives import note_creation, note_policy
-from veil.store.rows import Announced, BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, NoticeRow, ObjectRow
+from veil.store.rows import (
+    Announced,
+    BlockRow,
+    EpochRow,
+    ImagesRow,
+    LogRow,
+    NamespaceRow,
+    NodeRow,
+    NoticeRow,
+    ObjectRow,
+    OrganisationRow,
+)
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
+    COUNCIL,
     DELETED,
     ENDED,
     EPOCHS,
@@ -25,6 +38,7 @@ from veil.store.tables import (
     NODES,
     NOTICES,
     OBJECTS,
+    ORGANISATION_RECORDS,
     ORGANISATIONS,
     OWNER_ROLES,
     POLICY,
@@ -239,6 +253,16 @@ class Writer:
     def put_organisation(self, account: Address, organisation: Address) -> None:
         self._tables.write(ORGANISATIONS, (account, organisation), block=self._block)
 
+    def put_organisation_record(self, row: OrganisationRow) -> None:
+        """Stores the record, or erases it if it has ended."""
+        if row.joined:
+            self._tables.write(ORGANISATION_RECORDS, astuple(row), block=self._block)
+        else:
+            self._tables.erase(ORGANISATION_RECORDS, row.id, block=self._block)
+
+    def put_council(self, council: Address) -> None:
+        self._tables.write(COUNCIL, (1, council), block=self._block)
+
     def put_owner_role(self, owner: Address, role: bytes) -> None:
         """The address ``owner`` stands for ``role`` (32 bytes) from now on, in every namespace."""
         self._tables.write(OWNER_ROLES, (owner, role), block=self._block)
@@ -328,6 +352,13 @@ def object_from(row: Row) -> ObjectRow:
     values: dict[str, Any] = dict(zip(OBJECTS.columns, row, strict=True))
     values["deleting"] = bool(values["deleting"])
     return ObjectRow(**values)
+
+
+def organisation_from(row: Row) -> OrganisationRow:
+    """The row of the ``organisation_records`` table as a value."""
+    values: dict[str, Any] = dict(zip(ORGANISATION_RECORDS.columns, row, strict=True))
+    values["witness"] = bool(values["witness"])
+    return OrganisationRow(**values)
 
 
 def namespace_from(row: Row) -> NamespaceRow:

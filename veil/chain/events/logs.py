@@ -6,8 +6,8 @@ layouts are few, fixed by the ABI (checked by a test), and the generic decoder i
 """
 
 import functools
-from collections.abc import Callable
-from typing import cast
+from collections.abc import Callable, Sequence
+from typing import Any, cast
 
 import msgspec
 from eth_hash.backends.pysha3 import keccak256 as keccak
@@ -17,9 +17,11 @@ from eth_utils.address import to_checksum_address
 
 from veil.chain import artifacts, ports
 from veil.chain.endpoints.rpc import LogEntry
+from veil.chain.organisation_names import name_in
 from veil.chain.ports import NODE_STATUSES, ChainEvent, RegistryHead
 from veil.chain.records import DisputeStatus
 from veil.errors import HeadMismatch
+from veil.store.rows import OrganisationRow
 from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_of
 
 DISPUTE_STATUSES = tuple(DisputeStatus)
@@ -186,6 +188,27 @@ def _home_peers(log: RawLog) -> ChainEvent:
     return ports.HomePeersChanged(rv=log.rv, namespace=namespace_of(log.topics[2]), peers=peers)
 
 
+def organisation_row(organisation: Address, values: Sequence[Any]) -> OrganisationRow:
+    """Returns the record in the contract's struct."""
+    name, key, joined, witness, seat, validator, offered = values
+    return OrganisationRow(
+        id=organisation,
+        name=name_in(name),
+        key=key,
+        seat=seat,
+        joined=joined,
+        validator=validator if any(validator) else b"",
+        witness=bool(witness),
+        offered_key=offered if int(offered, 16) else None,
+    )
+
+
+def _organisation(log: RawLog) -> ChainEvent:
+    name, key, _, _, seat, validator, offered = (_word(log, index) for index in range(7))
+    values = (name, _address(key), _number(log, 2), _number(log, 3), seat, validator, _address(offered))
+    return ports.OrganisationRecorded(rv=log.rv, record=organisation_row(_address(log.topics[2]), values))
+
+
 def _epoch(log: RawLog) -> int:
     return int.from_bytes(log.topics[2], "big")
 
@@ -212,6 +235,8 @@ _READERS: dict[str, Callable[[RawLog], ChainEvent]] = {
     "OrganisationChanged": lambda log: ports.OrganisationChanged(
         rv=log.rv, operator=_address(log.topics[2]), organisation=_address(log.topics[3])
     ),
+    "OrganisationRecorded": _organisation,
+    "CouncilChanged": lambda log: ports.CouncilChanged(rv=log.rv, council=_address(log.topics[2])),
     "AccessChanged": lambda log: ports.AccessChanged(
         rv=log.rv, namespace=namespace_of(log.topics[2]), account=_address(log.topics[3]), rights=_number(log, 0)
     ),

@@ -21,6 +21,7 @@ from veil.chain.ports import (
     BlockEvents,
     Chain,
     ChainEvent,
+    CouncilChanged,
     DecisionLimitChanged,
     DisputeClosed,
     DisputeOpened,
@@ -43,6 +44,7 @@ from veil.chain.ports import (
     ObjectApplied,
     ObjectDeleted,
     OrganisationChanged,
+    OrganisationRecorded,
     OtherEvent,
     PlacementsAppended,
     PolicyChanged,
@@ -187,8 +189,8 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
             _apply_ownership(event, writer)
         case DecisionLimitChanged(namespace=namespace, per_epoch=limit):
             notices.set_decision_limit(writer, namespace, limit, block.timestamp_s)
-        case OrganisationChanged(operator=operator, organisation=organisation):
-            writer.put_organisation(operator, organisation)
+        case OrganisationChanged() | OrganisationRecorded() | CouncilChanged():
+            _apply_organisation(event, writer)
         case RoleChanged(role=role, account=account, held=held):
             notices.set_role(writer, role, account, block.timestamp_s, held=held)
         case ImageRootChanged(root=root, images=images):
@@ -201,6 +203,16 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
             _retire(event, writer)
         case DisputeOpened() | EvidenceAdded() | DisputeClosed() | OtherEvent():
             pass
+
+
+def _apply_organisation(event: OrganisationChanged | OrganisationRecorded | CouncilChanged, writer: Writer) -> None:
+    match event:
+        case OrganisationChanged(operator=operator, organisation=organisation):
+            writer.put_organisation(operator, organisation)
+        case OrganisationRecorded(record=record):
+            writer.put_organisation_record(record)
+        case CouncilChanged(council=council):
+            writer.put_council(council)
 
 
 def _apply_ownership(event: NamespaceOwnerChanged | HomePeersChanged | AccessChanged | RightsEnded, writer: Writer) -> None:

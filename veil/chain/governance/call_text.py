@@ -13,6 +13,7 @@ from eth_utils.address import is_address, to_checksum_address
 
 from veil.chain import artifacts
 from veil.chain.governance import timelock
+from veil.chain.organisation_names import name_in
 from veil.chain.ports import NODE_STATUSES
 from veil.chain.records import role_id
 from veil.chain.reverts import ROLES
@@ -118,6 +119,8 @@ def _said(value: Any, part: dict[str, Any]) -> str:
 def _said_bytes(value: bytes, name: str) -> str:
     if name.lower() in ("peerid", "peers", "accused"):
         return peer_id_text(PeerId(value))
+    if name == "name" and name_in(value):
+        return name_in(value)
     if value[:4] in _functions():
         return described(value)
     text = _ROLES.get(value) or "0x" + value.hex()
@@ -134,7 +137,7 @@ def _signatures() -> list[tuple[str, list[str]]]:
 def _functions() -> dict[bytes, tuple[str, list[dict[str, Any]]]]:
     """Maps each selector to name and inputs, for the registry and the contracts that govern it."""
     found = {}
-    contracts = ("VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
+    contracts = ("VeilCouncil", "VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
     for item in (item for contract in contracts for item in artifacts.load(contract).abi):
         if item["type"] == "function":
             types = ",".join(collapse_if_tuple(part) for part in item["inputs"])

@@ -1,4 +1,4 @@
-"""Deploys a registry: the implementation in its three contracts, the proxy that all clients talk to, and what governs it."""
+"""Deploys a registry: the implementation in its four contracts, the proxy that all clients talk to, and what governs it."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -33,6 +33,9 @@ _NEEDED_OPERATIONS = "0x46475000"
 
 VOTERS_MAX = 50
 """How many voters a new Governor has at most: more do not fit into BLOCK_GAS_MIN. Others get their vote by a vote."""
+
+CODE = ("VeilRegistryOrganisations", "VeilRegistryStakes", "VeilRegistryExtension", "VeilRegistry")
+"""The implementation's contracts are deployed in this order. Each passes the calls that it lacks to the one before it."""
 
 DAILY_ROLES = ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN")
 """A cluster's administrators use these roles every day, without the timelock."""
@@ -183,11 +186,12 @@ def _runs(answer: RpcAnswer) -> bool:
 
 
 async def deploy_code(sender: Sender) -> Address:
-    """Deploys this release's implementation, with its extension and that of stakes; no proxy uses it yet."""
+    """Deploys this release's implementation, with its extensions; no proxy uses it yet."""
     await check_chain(sender.endpoints)
-    stakes = await deploy_contract(sender, code_creation("VeilRegistryStakes"))
-    extension = await deploy_contract(sender, code_creation("VeilRegistryExtension", stakes))
-    return await deploy_contract(sender, code_creation("VeilRegistry", extension))
+    code = await deploy_contract(sender, code_creation(CODE[0]))
+    for artifact in CODE[1:]:
+        code = await deploy_contract(sender, code_creation(artifact, code))
+    return code
 
 
 async def deploy_contract(sender: Sender, creation: bytes) -> Address:
@@ -200,7 +204,7 @@ async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[
 
 
 def code_creation(artifact: str, *behind: Address) -> bytes:
-    """Returns the creation code of one of the implementation's contracts. It passes calls that it lacks on to ``behind``."""
+    """Returns the creation code of a contract that passes calls on to ``behind``."""
     return artifacts.load(artifact).bytecode + abi_encode(["address"] * len(behind), behind)
 
 
@@ -210,9 +214,11 @@ def proxy_creation(code: Address, admin: Address) -> bytes:
     return artifacts.load("ERC1967Proxy").bytecode + abi_encode(["address", "bytes"], [code, initialize])
 
 
-def timelock_creation(delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE) -> bytes:
+def timelock_creation(
+    delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE, *, executors: Sequence[Address] = ()
+) -> bytes:
     """Returns the creation code of a timelock that administers itself, beside ``admin`` until that account renounces."""
-    arguments = abi_encode(["uint256", "address[]", "address[]", "address"], [delay_s, proposers, proposers, admin])
+    arguments = abi_encode(["uint256", "address[]", "address[]", "address"], [delay_s, proposers, executors or proposers, admin])
     return artifacts.load("TimelockController").bytecode + arguments
 
 

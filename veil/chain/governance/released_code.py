@@ -71,10 +71,12 @@ async def released_parts(
 async def _is_released(endpoints: Endpoints, code: Address, extension: Address) -> bool:
     try:
         stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
-    except Refused:  # the code of earlier releases has two contracts
+        organisations = Address(await Contract(endpoints, stakes).read("organisationsExtension"))
+    except Refused:  # the code of earlier releases has fewer contracts
         return False
     return (
-        await is_made_by(endpoints, stakes, code_creation("VeilRegistryStakes"))
+        await is_made_by(endpoints, organisations, code_creation("VeilRegistryOrganisations"))
+        and await is_made_by(endpoints, stakes, code_creation("VeilRegistryStakes", organisations))
         and await is_made_by(endpoints, extension, code_creation("VeilRegistryExtension", stakes))
         and await is_made_by(endpoints, code, code_creation("VeilRegistry", extension))
     )

@@ -1,0 +1,190 @@
+"""Talks to the council of a founded cluster: invitations, approvals, and votes for calls."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from eth_abi.abi import decode as abi_decode
+from eth_abi.abi import encode as abi_encode
+from eth_hash.auto import keccak
+from eth_utils.address import to_checksum_address
+
+from veil.chain.client import RegistryChain
+from veil.chain.contract import Contract
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.events.plain_logs import PlainLogs
+from veil.chain.governance.timelock import ContractCall
+from veil.chain.organisation_names import name_in, name_word
+from veil.chain.organisations.records import read_organisations
+from veil.chain.organisations.requests import JOIN_KINDS, JoinKind, JoinRequest
+from veil.chain.records import InvitationStatus
+from veil.chain.transactions.receipts import SentReceipt
+from veil.errors import Conflict, NotFound
+from veil.store.rows import OrganisationRow
+from veil.types import Address, Digest
+
+COUNTING_GAS = 900_000
+"""How much gas a vote needs besides its call, with the most organisations."""
+
+ADMISSION_GAS = 1_200_000
+"""How much gas the admission of a joiner needs at most."""
+
+_GAS_PER_BYTE = 50
+_VOTED = bytes(keccak(b"Voted(bytes32,address,address,bytes)"))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Invitation:
+    """Describes an invitation. ``inviter`` and ``approvals`` are ids of organisations; ``needed`` counts while it is open."""
+
+    ticket: Address
+    name: str
+    kind: JoinKind
+    status: InvitationStatus
+    inviter: Address
+    expiry_s: int
+    request: JoinRequest | None
+    digest: Digest
+    approvals: tuple[Address, ...]
+    needed: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Tally:
+    """Says which organisations vote for a call now. ``round`` is how often the council has made it."""
+
+    call: ContractCall
+    votes: tuple[Address, ...]
+    needed: int
+    round: int
+    made: SentReceipt | None = None
+    """The receipt of the vote, if the call was made with it. The votes are then used up."""
+
+
+def call_id(call: ContractCall) -> bytes:
+    """Returns the name under which the council counts the votes for ``call``."""
+    return bytes(keccak(abi_encode(["address", "bytes"], [call.to, call.data])))
+
+
+async def council_of(chain: RegistryChain) -> "Council | None":
+    """Returns the council, or None where an administrator runs the registry."""
+    address = await chain.council()
+    return None if address is None else Council(chain, address)
+
+
+class Council:
+    """Acts with the account of a started ``chain``. All writes but :meth:`relay` need an organisation's key or seat.
+
+    Raises the contracts' errors (:mod:`veil.chain.reverts`).
+    """
+
+    def __init__(self, chain: RegistryChain, address: Address) -> None:
+        self.address = address
+        self._chain = chain
+        self._contract = Contract(chain.endpoints, address, "VeilCouncil")
+
+    async def organisations(self) -> list[OrganisationRow]:
+        """Returns the organisations and witnesses in the order of joining."""
+        return await read_organisations(self._chain)
+
+    async def voter_of(self, account: Address) -> Address | None:
+        """Returns the organisation whose vote ``account`` casts, if any."""
+        organisation, number = await self._chain.read("voterOf", account)
+        return Address(organisation) if number else None
+
+    # invitations
+
+    async def invitations(self) -> list[Invitation]:
+        """Returns those that wait for a request or for approvals."""
+        return [await self.invitation(ticket) for ticket in await self._contract.read("openTickets")]
+
+    async def invitation(self, ticket: Address) -> Invitation:
+        """Returns one invitation, also an ended one. Raises NotFound."""
+        record, approvals, needed = await self._contract.read("getInvitation", ticket)
+        name, kind, status, inviter, _, expiry_s, digest, request = record
+        if not status:
+            raise NotFound(f"no invitation has the ticket {ticket}", hint="ask a member for an invitation")
+        return Invitation(
+            ticket=ticket,
+            name=name_in(name),
+            kind=JOIN_KINDS[kind],
+            status=tuple(InvitationStatus)[status],
+            inviter=inviter,
+            expiry_s=expiry_s,
+            request=JoinRequest.of(ticket, request) if any(digest) else None,
+            digest=digest,
+            approvals=await self._ids(approvals),
+            needed=needed,
+        )
+
+    async def invite(self, name: str, kind: JoinKind, ticket: Address, expiry_s: int) -> None:
+        """Opens an invitation until ``expiry_s`` (Unix time). The name of a further node only labels its invitation."""
+        await self._send("invite", name_word(name), JOIN_KINDS.index(kind), ticket, expiry_s)
+
+    async def revoke(self, ticket: Address) -> None:
+        await self._send("revoke", ticket)
+
+    async def relay(self, request: JoinRequest) -> None:
+        """Puts a request on the chain, unless it is there. Raises Untrusted for a false proof, Conflict after another request."""
+        request.check(self._chain.chain_id, self._chain.registry)
+        if (await self.invitation(request.ticket)).request != request:
+            await self._send("relay", request.ticket, request.values)
+
+    async def approve(self, ticket: Address, digest: Digest) -> Invitation:
+        """Approves the request with ``digest``, and returns the invitation after that. Raises Untrusted for a false proof."""
+        before = await self.invitation(ticket)
+        if before.request is None or before.digest != digest:
+            raise Conflict(f"the invitation of {before.name} has no such request", hint="look at the invitation again")
+        before.request.check(self._chain.chain_id, self._chain.registry)
+        if before.status is not InvitationStatus.ADMITTED:
+            await self._cast(self._contract.encode("approve", ticket, digest), ADMISSION_GAS)
+        return await self.invitation(ticket)
+
+    # votes
+
+    def registry_call(self, function: str, *args: Any) -> ContractCall:
+        return ContractCall(self._chain.registry, self._chain.encode(function, *args))
+
+    async def expel(self, organisation: Address) -> Tally:
+        """Votes for the expulsion of an organisation or a witness."""
+        return await self.vote(self.registry_call("expel", organisation))
+
+    async def vote(self, call: ContractCall) -> Tally:
+        """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just made it."""
+        before = await self.tally(call)
+        gas = await self.estimate(self.address, call)
+        receipt = await self._cast(self._contract.encode("vote", call.to, call.data, before.round), gas + gas // 4)
+        after = await self.tally(call)
+        return replace(after, made=receipt) if after.round > before.round else after
+
+    async def withdraw_vote(self, call: ContractCall) -> None:
+        await self._send("withdrawVote", call_id(call))
+
+    async def tally(self, call: ContractCall) -> Tally:
+        votes, needed, made = await self._contract.read("votesFor", call_id(call))
+        return Tally(call=call, votes=await self._ids(votes), needed=needed, round=made)
+
+    async def tallies(self) -> list[Tally]:
+        """Returns the calls that have votes now, oldest first."""
+        reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
+        voted = await reader.between(self._chain.deploy_block, await reader.newest_block())
+        calls = dict.fromkeys(abi_decode(["address", "bytes"], log.data) for log in voted)
+        found = [await self.tally(ContractCall(Address(to_checksum_address(to)), data)) for to, data in calls]
+        return [tally for tally in found if tally.votes]
+
+    async def estimate(self, sender: Address, call: ContractCall) -> int:
+        """Returns the gas that ``sender`` would need for ``call``. Raises the call's error."""
+        asked = {"from": sender, "to": call.to, "data": "0x" + call.data.hex()}
+        return int(await reach(self._chain.endpoints, lambda rpc: rpc.call(str, "eth_estimateGas", asked), call=call.data), 16)
+
+    async def _cast(self, data: bytes, effect_gas: int) -> SentReceipt:
+        """Sends a vote with gas for its effect: another vote in the same block can make it the deciding one."""
+        await self.estimate(self._chain.operator, ContractCall(self.address, data))
+        self._chain.expect("a vote is on its way")
+        return await self._chain.sender.send(self.address, data, gas=COUNTING_GAS + _GAS_PER_BYTE * len(data) + effect_gas)
+
+    async def _send(self, function: str, *args: Any) -> None:
+        await self._chain.sender.send(self.address, self._contract.encode(function, *args))
+
+    async def _ids(self, numbers: Sequence[int]) -> tuple[Address, ...]:
+        return tuple(row.id for row in await self.organisations() if row.joined in numbers) if numbers else ()

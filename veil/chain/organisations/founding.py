@@ -1,0 +1,142 @@
+"""Deploys the registry of a founded cluster, with its council, its timelock and its first organisation.
+
+The deployer is a fresh account that sends nothing else. So every address is known beforehand, and its nonce says how far an
+interrupted deployment got.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+import rlp  # type: ignore[import-untyped]
+from eth_hash.auto import keccak
+from eth_utils.address import to_checksum_address
+from tenacity import retry, retry_if_exception_type, stop_after_delay, wait_random
+
+from veil.chain.contract import Contract
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.events import logs
+from veil.chain.events.plain_logs import PlainLogs
+from veil.chain.governance.deploy import CODE, NOWHERE, check_chain, code_creation, proxy_creation, sending, timelock_creation
+from veil.chain.governance.released_code import is_made_by
+from veil.chain.governance.time_to_leave import DELAY_S
+from veil.chain.organisation_names import name_word
+from veil.chain.transactions.sender import DEADLINE_S, Sender
+from veil.chain.transactions.signer import Signer
+from veil.errors import ChainUnavailable, Conflict, NotYet
+from veil.identity import Identity, cluster_id
+from veil.types import Address
+from veil.wire.nodes import prove_possession
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, write_policy
+
+FOUNDING_GAS = 28_000_000
+"""How much gas the deployer needs ether for."""
+
+_PROXY, _COUNCIL, _TIMELOCK = range(len(CODE), len(CODE) + 3)
+"""The deployer creates these with the nonces after those of the code."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Founder:
+    """Holds the first organisation's name, and the peer key and account of its node."""
+
+    name: str
+    identity: Identity
+    account: Address
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FoundedRegistry:
+    """Describes a founded registry; ``block`` is that of its first event."""
+
+    registry: Address
+    block: int
+    council: Address
+    timelock: Address
+
+
+def registry_address(deployer: Address) -> Address:
+    """Returns the address that :func:`found_registry` gives the registry of ``deployer``, on any chain."""
+    return _created_at(deployer, _PROXY)
+
+
+async def found_registry(
+    rpc: Sequence[str],
+    deployer: Signer,
+    founder: Founder,
+    *,
+    finality: Literal["latest", "safe", "finalized"] | None = None,
+    policy: ClusterPolicy = NEW_CLUSTER,
+    delay_s: int = DELAY_S,
+) -> FoundedRegistry:
+    """Sends what is still missing of the deployment. The founder's node is then Active, and ``deployer`` holds no role.
+
+    Raises Conflict if ``deployer`` has sent anything else, NotYet while an earlier transaction stays in the pool.
+    """
+    name = name_word(founder.name)
+    registry, council, timelock = (_created_at(deployer.address, nonce) for nonce in (_PROXY, _COUNCIL, _TIMELOCK))
+    async with sending(rpc, deployer) as sender:
+        await check_chain(sender.endpoints)
+        await _create(sender, deployer.address, _creations(deployer.address, delay_s))
+        contract = Contract(sender.endpoints, registry)
+        if await contract.read_plain("council") == NOWHERE:
+            chain_id = int(await reach(sender.endpoints, lambda one: one.call(str, "eth_chainId")), 16)
+            proof = prove_possession(founder.identity, cluster_id(chain_id, registry), founder.account)
+            first = (0, name, founder.identity.peer_id, founder.account, proof)
+            content = write_policy(changed(policy, {"finality": finality or ""}))
+            if await contract.read_plain("getClusterPolicy") != content:
+                await sender.send(registry, contract.encode("setClusterPolicy", content))
+            if not await contract.read_plain("isRestricted"):
+                await sender.send(registry, contract.encode("setRestricted", True))
+            await sender.send(registry, contract.encode("found", council, timelock, first))
+        block = await _first_block(sender.endpoints, registry)
+    return FoundedRegistry(registry=registry, block=block, council=council, timelock=timelock)
+
+
+def _creations(deployer: Address, delay_s: int) -> list[bytes]:
+    """Returns the creation codes by nonce. Any account may execute what the council has scheduled."""
+    return [
+        code_creation(CODE[0]),
+        *(code_creation(artifact, _created_at(deployer, before)) for before, artifact in enumerate(CODE[1:])),
+        proxy_creation(_created_at(deployer, _PROXY - 1), deployer),
+        code_creation("VeilCouncil", _created_at(deployer, _PROXY)),
+        timelock_creation(delay_s, [_created_at(deployer, _COUNCIL)], executors=[NOWHERE]),
+    ]
+
+
+async def _create(sender: Sender, deployer: Address, creations: Sequence[bytes]) -> None:
+    sent = await _settled_nonce(sender.endpoints, deployer)
+    for nonce, creation in enumerate(creations):
+        address = _created_at(deployer, nonce)
+        if nonce < sent:
+            is_there = await is_made_by(sender.endpoints, address, creation)
+        else:
+            is_there = (await sender.send(None, creation)).contract == address
+        if not is_there:
+            raise Conflict(
+                f"transaction {nonce} of {deployer} did not create this release's contract at {address}",
+                hint="found the cluster again, with a new deployer",
+            )
+
+
+@retry(retry=retry_if_exception_type(NotYet), stop=stop_after_delay(DEADLINE_S), wait=wait_random(0.2, 0.5), reraise=True)
+async def _settled_nonce(endpoints: Endpoints, deployer: Address) -> int:
+    """Returns the next nonce, once what an interrupted run left in the pool is mined."""
+    asked = [("eth_getTransactionCount", [deployer, block]) for block in ("latest", "pending")]
+    used, free = (int(answer.value(str), 16) for answer in await reach(endpoints, lambda rpc: rpc.batch(asked)))
+    if free > used:
+        raise NotYet(f"a transaction of {deployer} is not mined yet", hint="check that the chain makes blocks, then try again")
+    return used
+
+
+async def _first_block(endpoints: Endpoints, registry: Address) -> int:
+    reader = PlainLogs(endpoints, registry, logs.topic_of("RoleChanged"))
+    async for log in reader.backwards(0, await reader.newest_block()):
+        if log.rv == 1:
+            return log.block
+    raise ChainUnavailable(f"the endpoint lacks the first event of {registry}", hint="ask an endpoint that keeps all logs")
+
+
+def _created_at(deployer: Address, nonce: int) -> Address:
+    return Address(to_checksum_address(keccak(rlp.encode([bytes.fromhex(deployer[2:]), nonce]))[12:]))
