@@ -10,6 +10,7 @@ DEB_dockerd := docker.io
 DEB_runsc := runsc
 DEB_wireguard-go := wireguard-go
 GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
+GO_PACKAGES_cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.38.27
 GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
 GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
 
@@ -69,14 +70,16 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 	@rm $@.log && touch $@
 
 GETH := .setup/geth/bin/geth
+COMETBFT := .setup/cometbft/bin/cometbft
 CONTAINERD := .setup/containerd/bin
 CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
 
 $(GETH): | .setup/geth/modules
+$(COMETBFT): | .setup/cometbft/modules
 $(CONTAINERD_PROGRAMS): | .setup/containerd/modules
 .setup/kube-router/bin/kube-router: | .setup/kube-router/modules
-# These flags leave out what takes the compiler longest; no test measures the programs' speed.
-$(GETH) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
+# These flags leave out what takes the compiler longest. `veil chain install` uses the same.
+$(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 	@echo "==> $(@F) in $(@D)"; \
 		GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
 		go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w' $(GO_PACKAGES_$(TOOL))

@@ -1,0 +1,1 @@
+"""Holds the commands for a chain of the members' own."""

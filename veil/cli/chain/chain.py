@@ -1,0 +1,101 @@
+"""Implements `veil chain`: installs, runs and shows this machine's part of the members' chain."""
+
+import asyncio
+import logging
+import signal
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.chain.account import account_options, open_account
+from veil.cli.chain.recover import recover
+from veil.cli.groups import CommandGroup
+from veil.cli.output import columns, dump
+from veil.cli.registry.administration import directory_option
+from veil.log_format import Lines
+
+if TYPE_CHECKING:
+    from veil.members_chain.status import ChainStatus
+
+
+@click.group(cls=CommandGroup)
+def chain() -> None:
+    """Run this machine's part of the members' own chain."""
+
+
+@chain.command(short_help="install geth and CometBFT")
+def install() -> None:
+    """Build the pinned geth and CometBFT beside Veil, from sources whose checksums are verified. Needs Go."""
+    from veil.members_chain.programs.install import install_programs
+
+    install_programs(lambda text: click.echo(text, err=True))
+    click.echo("geth and CometBFT are installed", err=True)
+
+
+@chain.command(short_help="run the chain in the foreground")
+@directory_option
+@account_options
+def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> None:
+    """Keep a copy of the chain, and validate if this machine holds a seat or is a witness."""
+    from veil.members_chain.files import ChainFiles
+    from veil.members_chain.service import ChainService
+
+    ChainFiles(directory).read_genesis()
+    service = ChainService(directory, open_account(directory, keystore, passphrase_file))
+    handler = logging.StreamHandler()
+    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+
+    async def until_stopped() -> None:
+        task = asyncio.create_task(service.run())
+        for number in (signal.SIGTERM, signal.SIGINT):
+            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
+        with suppress(asyncio.CancelledError):
+            await task
+
+    asyncio.run(until_stopped())
+
+
+@chain.command(short_help="show the last block and the validators")
+@directory_option
+@click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="the output format")
+def status(directory: Path, output: str | None) -> None:
+    """Show the last block, which validators sign, and how many more may fail."""
+    from veil.members_chain.status import chain_status
+
+    found = asyncio.run(chain_status(directory))
+    click.echo(dump(_document(found), output) if output else "\n".join(_lines(found)))
+
+
+def _document(found: "ChainStatus") -> dict[str, Any]:
+    return {
+        "height": found.height,
+        "ageSeconds": round(found.age_s),
+        "catchingUp": found.catching_up,
+        "stopped": found.is_stopped,
+        "peers": found.peers,
+        "needed": found.needed,
+        "validators": [
+            {"name": one.name, "key": one.key.hex(), "signs": one.signs, "own": one.is_own} for one in found.validators
+        ],
+    }
+
+
+def _lines(found: "ChainStatus") -> list[str]:
+    if found.is_stopped:
+        verdict = "no blocks arrive: bring the silent validators back, or see `veil help chain recover`"
+    elif found.catching_up:
+        verdict = "this machine is catching up"
+    else:
+        verdict = f"{found.spare} more may fail" if found.spare > 0 else "the chain stops if one more fails"
+    rows = [(one.name + " (this machine)" * one.is_own, "yes" if one.signs else "no") for one in found.validators]
+    return [
+        f"block {found.height}, {found.age_s:.0f} s old; connected machines: {found.peers}",
+        *columns(("VALIDATOR", "SIGNS"), rows),
+        f"a block needs {found.needed} of {len(found.validators)}; {verdict}",
+    ]
+
+
+chain.add_command(recover)

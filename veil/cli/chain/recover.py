@@ -1,0 +1,67 @@
+"""Implements `veil chain recover`: one file goes from organisation to organisation, and each runs the same command on it."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.chain.account import account_options, open_account
+from veil.cli.registry.administration import PATH, directory_option
+from veil.durable import replace_file
+from veil.errors import ConfigInvalid
+
+if TYPE_CHECKING:
+    from veil.chain.transactions.signer import Signer
+
+
+@click.command(short_help="remove validators that are lost for good")
+@click.argument("file", type=PATH)
+@click.option("--without", "names", metavar="NAME", multiple=True, help="the organisation or witness whose validator is lost")
+@directory_option
+@account_options
+def recover(file: Path, names: tuple[str, ...], directory: Path, keystore: str | None, passphrase_file: Path | None) -> None:
+    """Remove validators that are lost for good, also if the chain has stopped.
+
+    The command makes FILE or adds your organisation's signature to it. Pass it on until more than half of the organisations have
+    signed. If the chain has stopped, then run the command with the finished file on every machine.
+    """
+    import msgspec
+
+    if not names and not file.exists():
+        raise ConfigInvalid(f"{file} does not exist", hint="to make it, name the lost validator with --without")
+    try:
+        click.echo(asyncio.run(_step(file, set(names), directory, lambda: open_account(directory, keystore, passphrase_file))))
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise ConfigInvalid(f"{file}: {error}", hint="name a new file, or one that this command has written") from error
+
+
+async def _step(file: Path, names: set[str], directory: Path, signer: Callable[[], "Signer"]) -> str:
+    import msgspec
+
+    from veil.members_chain.recovery import ValidatorRecovery
+    from veil.members_chain.rules.removals import SignedRemoval
+
+    recovery = ValidatorRecovery(directory)
+    try:
+        removal = msgspec.json.decode(await asyncio.to_thread(file.read_bytes), type=SignedRemoval)
+    except FileNotFoundError:
+        removal = await recovery.draft(names)
+    if await recovery.is_applied(removal):
+        return "this machine has applied the file already"
+    lost, (signed, needed) = await recovery.names(removal), await recovery.tally(removal)
+    if (names or len(signed) < needed) and names != set(lost):
+        options = " ".join(f"--without {name}" for name in lost)
+        raise ConfigInvalid(f"{file} removes the validator of {', '.join(lost)}", hint=f"if you agree, say {options}")
+    if len(signed) < needed:
+        removal = await recovery.sign(removal, signer())
+        replace_file(file, msgspec.json.format(msgspec.json.encode(removal)))
+        signed, needed = await recovery.tally(removal)
+    tally = f"{len(signed)} of {needed} signatures ({', '.join(signed)})"
+    if len(signed) < needed:
+        return f"{tally}: send {file} to another organisation, which runs the same command"
+    await recovery.apply(removal)
+    if removal.restart is None:
+        return f"{tally}: the next block removes the validator of {', '.join(lost)}"
+    return f"{tally}: this machine restarts after block {removal.restart.number}; run the command with this file on all others"

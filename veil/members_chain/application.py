@@ -1,0 +1,174 @@
+"""Joins CometBFT to geth: geth builds and executes each block, and makes it final when CometBFT has decided it.
+
+After a recovery, CometBFT's first heights repeat all older blocks. A new member therefore always gets the whole chain from it.
+"""
+
+import logging
+from collections.abc import Sequence
+
+import msgspec
+
+from veil.errors import ChainUnavailable
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.history import MembershipHistory
+from veil.members_chain.mempool import TransactionCarrier
+from veil.members_chain.programs.comet_setup import comet_id
+from veil.members_chain.programs.geth import GethClient
+from veil.members_chain.registry import RegistryReader
+from veil.members_chain.rules import allowance
+from veil.members_chain.rules.blocks import BlockProposal, EvmBlock, Grant, next_time_s, objection, proposal_in
+from veil.members_chain.rules.genesis import Genesis
+from veil.members_chain.rules.membership import TAKES_BLOCKS, ChainMembership
+from veil.members_chain.rules.removals import SignedRemoval, signatures_needed
+from veil.types import Clock
+
+log = logging.getLogger(__name__)
+
+REPEATED_BLOCKS = 1000
+REPEATED_BYTES = 1 << 20
+"""One height repeats old blocks until it has so many, or this size."""
+
+_REMOVAL = b"{"
+"""A removal travels through the mempool as JSON. No transaction of Ethereum begins like this."""
+
+
+class ChainApplication:
+    """Implements :class:`veil.members_chain.programs.abci.AbciApplication` for one run of CometBFT."""
+
+    head: EvmBlock
+    """geth's newest block, once CometBFT has asked where to resume."""
+
+    def __init__(self, files: ChainFiles, genesis: Genesis, geth: GethClient, carrier: TransactionCarrier, clock: Clock) -> None:
+        self._files = files
+        self._genesis = genesis
+        self._geth = geth
+        self._carrier = carrier
+        self._clock = clock
+        self._history = MembershipHistory(files, genesis)
+        self._registry = RegistryReader(geth, genesis.registry)
+        self._decided = 0
+        """The number of the last block that CometBFT has delivered."""
+        self._not_new: set[bytes] = set()
+
+    @property
+    def membership(self) -> ChainMembership:
+        return self._history.after(self.head.number)
+
+    @property
+    def member_ids(self) -> set[str]:
+        """Returns the members' machines. One that has left stays for as long as the chain may need its vote."""
+        recent = range(self.head.number - TAKES_BLOCKS - 1, self.head.number + 1)
+        return set(map(comet_id, {peer for number in recent for peer in self._history.after(number).peers}))
+
+    def admits(self, peer: str) -> bool:
+        return peer in self.member_ids or peer in self._files.read_peers()
+
+    async def resume(self) -> tuple[int, bytes]:
+        """Asks for geth's newest block again: a crash may have come before its membership was stored, here or in CometBFT."""
+        self.head = await self._geth.block()
+        await self._geth.make_final(self.head)
+        if self.head.number <= self._genesis.start.number:
+            return 0, b""
+        self._decided = self.head.number - 1
+        return self._history.opening_heights() + self._decided - self._genesis.start.number, self._hash()
+
+    async def holds(self, transaction: bytes, *, again: bool) -> bool:
+        if transaction.startswith(_REMOVAL):
+            return await self._removal_among([transaction]) is not None
+        return await self._carrier.holds(transaction, again=again)
+
+    async def propose(self, waiting: Sequence[bytes]) -> list[bytes]:
+        if self._decided < self._genesis.start.number:
+            return await self._repeated()
+        time_s = next_time_s(self.head, self._clock.now_s())
+        block = await self._geth.build(self.head, time_s, await self._grants(time_s))
+        return [BlockProposal((block,), await self._removal_among(waiting)).to_bytes()]
+
+    async def accepts(self, transactions: Sequence[bytes]) -> bool:
+        if why := await self._objection(transactions):
+            log.warning("voting against a proposal for block %d: %s", self._decided + 1, why)
+        return not why
+
+    async def finalise(self, height: int, transactions: Sequence[bytes]) -> tuple[list[tuple[bytes, int]], bytes]:
+        proposal = proposal_in(transactions)
+        if proposal is None:
+            raise ChainUnavailable(f"this release of Veil cannot read what the validators decided at height {height}")
+        for block in proposal.blocks:
+            await self._apply(block)
+        start = self._genesis.start.number
+        if block.number == start:
+            self._history.record_opening(height)
+        before = self._history.after(block.number - 1)
+        if block.number > start and (block.transactions or proposal.removal or block.number == start + 1):
+            lost = proposal.removal.lost if proposal.removal else ()
+            self._history.record(block.number, before.following(await self._registry.membership() or before, lost))
+        return self._history.after(block.number).powers_since(before), self._hash()
+
+    def _hash(self) -> bytes:
+        """Returns a value that changes until a new membership is in force, because CometBFT then goes on without a pause.
+
+        It need not cover the state: each block names its state's root, and geth checks that.
+        """
+        number = min(self._decided, self._history.last_change(self._decided) + TAKES_BLOCKS)
+        return number.to_bytes(8) if number else b""
+
+    async def _apply(self, block: EvmBlock) -> None:
+        start = self._genesis.start
+        if block.number == start.number and block.block_hash != start.block_hash:
+            raise ChainUnavailable(f"block {block.number} is not the one on which the organisations restarted the chain")
+        if block.number == self.head.number and block.block_hash != self.head.block_hash:
+            raise ChainUnavailable(f"geth has another block {block.number} than the validators decided")
+        if block.number > self.head.number:
+            if why := await self._geth.execute(block):
+                raise ChainUnavailable(f"geth refuses block {block.number}, which the validators decided: {why}")
+            await self._geth.make_final(block)
+            self.head = block
+            self._carrier.saw(block)
+        self._decided = block.number
+
+    async def _objection(self, transactions: Sequence[bytes]) -> str:
+        if (proposal := proposal_in(transactions)) is None:
+            return "it is malformed"
+        if self._decided < self._genesis.start.number:
+            return "" if list(transactions) == await self._repeated() else "it does not repeat the blocks that this machine has"
+        block, *more = proposal.blocks
+        if why := "it has several blocks" if more else objection(block, self.head, self._clock.now_s()):
+            return why
+        if block.grants != await self._grants(block.time_s):
+            return "it gives other allowances than are due"
+        if proposal.removal and not await self._is_due(proposal.removal):
+            return "it removes validators without a majority"
+        return await self._geth.execute(block)
+
+    async def _repeated(self) -> list[bytes]:
+        blocks, size = [], 0
+        for number in range(self._decided + 1, self._genesis.start.number + 1)[:REPEATED_BLOCKS]:
+            if number > self.head.number:
+                return []
+            blocks.append(await self._geth.block(number))
+            if (size := size + len(msgspec.msgpack.encode(blocks[-1]))) >= REPEATED_BYTES:
+                break
+        return [BlockProposal(tuple(blocks)).to_bytes()]
+
+    async def _grants(self, time_s: int) -> tuple[Grant, ...]:
+        minutes = time_s // 60 - self.head.time_s // 60
+        accounts = {one: await self._geth.account(one) for one in self.membership.accounts if minutes or one not in self._not_new}
+        if not accounts:
+            return ()
+        self._not_new |= {one for one, state in accounts.items() if not state.is_new}
+        meter = await self._geth.account(allowance.METER)
+        return allowance.grants(accounts, minutes=minutes, metered_gwei=meter.gwei, age_s=time_s - self._genesis.time_s)
+
+    async def _removal_among(self, transactions: Sequence[bytes]) -> SignedRemoval | None:
+        try:
+            first = next((one for one in transactions if one.startswith(_REMOVAL)), b"")
+            removal = msgspec.json.decode(first, type=SignedRemoval)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            return None
+        return removal if await self._is_due(removal) else None
+
+    async def _is_due(self, removal: SignedRemoval) -> bool:
+        if removal.genesis != self._genesis.digest or removal.restart or not {*removal.lost} < {*self.membership.validators}:
+            return False
+        parties = await self._registry.parties()
+        return len(removal.signatures) <= len(parties) and len(removal.signed_by(parties)) >= signatures_needed(parties)

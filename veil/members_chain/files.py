@@ -1,0 +1,94 @@
+"""Names and reads the files below DIR/chain/. All that is in its folder data/ can be fetched again from the other members."""
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import msgspec
+
+from veil.durable import replace_file
+from veil.errors import ConfigInvalid
+from veil.identity import Identity
+from veil.members_chain.rules.genesis import Genesis
+
+PORT = 4003
+RPC_PORT = 4005
+
+
+class ChainAddress(msgspec.Struct, frozen=True):
+    """Says where this machine listens: for members on ``port``, which they reach at ``host``, and on loopback for its node."""
+
+    host: str
+    port: int = PORT
+    rpc_port: int = RPC_PORT
+
+    @property
+    def rpc_url(self) -> str:
+        return f"http://127.0.0.1:{self.rpc_port}"
+
+
+class ChainFiles:
+    """Finds the chain's files in a node's directory."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory.absolute()
+        self.root = self.directory / "chain"
+        self.genesis = self.root / "genesis"
+        self.address = self.root / "address.json"
+        self.peers = self.root / "peers.json"
+        self.validator_key = self.root / "validator.key"
+        self.geth = self.root / "data" / "geth"
+        self.geth_socket = self.root / "geth.sock"
+        self.comet_socket = self.root / "cometbft.sock"
+        self.abci_socket = self.root / "abci.sock"
+
+    def consensus(self, genesis: Genesis) -> Path:
+        """Returns CometBFT's folder, which is a new one after a recovery."""
+        return self.root / "data" / f"consensus-{genesis.digest.hex()[:16]}"
+
+    def last_signed(self, genesis: Genesis) -> Path:
+        return self.root / f"signed-{genesis.digest.hex()[:16]}.json"
+
+    def read_genesis(self) -> Genesis:
+        """Raises ConfigInvalid, WireInvalid."""
+        with self._reading(self.genesis) as data:
+            return Genesis.from_bytes(data)
+
+    def read_address(self) -> ChainAddress:
+        with self._reading(self.address) as data:
+            return msgspec.json.decode(data, type=ChainAddress)
+
+    def read_peers(self) -> dict[str, str]:
+        """Returns HOST:PORT of other members, by CometBFT's id of their machines."""
+        with self._reading(self.peers) as data:
+            return msgspec.json.decode(data, type=dict[str, str])
+
+    def write_peers(self, peers: dict[str, str]) -> None:
+        replace_file(self.peers, msgspec.json.format(msgspec.json.encode(peers)))
+
+    def validator(self) -> Identity:
+        """Returns this machine's validator key, which it makes if there is none."""
+        if not self.validator_key.exists():
+            replace_file(self.validator_key, os.urandom(32).hex().encode())
+        return Identity.load(self.validator_key)
+
+    @contextmanager
+    def _reading(self, path: Path) -> Iterator[bytes]:
+        try:
+            yield path.read_bytes()
+        except FileNotFoundError as error:
+            hint = "name the directory in which you founded or joined the cluster"
+            raise ConfigInvalid(f"{self.directory} has no members' chain: {path} is missing", hint=hint) from error
+        except (OSError, msgspec.DecodeError) as error:
+            raise ConfigInvalid(f"{path} cannot be read: {error}", hint="check the file and its owner") from error
+
+
+@contextmanager
+def short_path(socket: Path) -> Iterator[str]:
+    """Yields a name for ``socket`` that fits the kernel's 108 bytes, however deep its folder is. Raises OSError."""
+    folder = os.open(socket.parent, os.O_PATH)
+    try:
+        yield f"/proc/self/fd/{folder}/{socket.name}"
+    finally:
+        os.close(folder)

@@ -1,0 +1,67 @@
+"""Carries transactions between the members' geths, through CometBFT's mempool.
+
+geth's pool judges, orders and keeps transactions. The mempool only spreads them, and starts a block while it holds any.
+"""
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+
+from eth_hash.backends.pysha3 import keccak256 as keccak
+
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
+from veil.members_chain.rules.blocks import EvmBlock
+
+HELD_BLOCKS = 5
+"""The mempool drops a transaction after so many blocks: one behind a gap in its nonces would start empty blocks for ever."""
+
+SWEEP_S = 5.0
+"""How often the transactions that still wait in geth's pool are spread again."""
+
+
+class TransactionCarrier:
+    """Lives as long as one run of CometBFT."""
+
+    def __init__(self, geth: GethClient, comet: CometClient) -> None:
+        self._geth = geth
+        self._comet = comet
+        self._blocks_left: dict[bytes, int] = {}
+        self._mined: deque[set[bytes]] = deque(maxlen=2)
+        """geth's pool learns of a block a moment late, and would call its transactions known."""
+
+    async def holds(self, transaction: bytes, *, again: bool) -> bool:
+        digest = keccak(transaction)
+        if any(digest in mined for mined in self._mined):
+            return False
+        if again or digest in self._blocks_left:
+            return digest in self._blocks_left
+        self._blocks_left[digest] = HELD_BLOCKS
+        try:
+            await self._geth.call("eth_sendRawTransaction", to_hex(transaction))
+        except RpcRefused as error:
+            if error.said != "already known":
+                self._blocks_left.pop(digest, None)
+        return digest in self._blocks_left
+
+    def saw(self, block: EvmBlock) -> None:
+        self._mined.append(set(map(keccak, block.transactions)))
+        self._blocks_left = {digest: left - 1 for digest, left in self._blocks_left.items() if left > 1}
+
+    async def spread_new(self) -> None:
+        async for digest in self._geth.new_transactions():
+            await self._spread(digest)
+
+    async def spread_waiting(self) -> None:
+        while True:
+            for by_nonce in (await self._geth.call("txpool_content"))["pending"].values():
+                for nonce in sorted(by_nonce, key=int):
+                    await self._spread(from_hex(by_nonce[nonce]["hash"]))
+            await asyncio.sleep(SWEEP_S)
+
+    async def _spread(self, digest: bytes) -> None:
+        if digest not in self._blocks_left:
+            with suppress(RpcRefused):  # the mempool is full, or geth has dropped it: the next sweep sees what is left
+                if raw := from_hex(await self._geth.call("eth_getRawTransactionByHash", to_hex(digest)) or "0x"):
+                    await self._comet.broadcast(raw)

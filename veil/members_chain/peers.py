@@ -1,0 +1,33 @@
+"""Keeps this machine connected to the other members.
+
+CometBFT learns addresses from its peers, but dials one that failed ever more seldom. The chain may wait for that very machine, so
+the service remembers each member that it has met, and has it dialled every few seconds.
+"""
+
+import random
+import re
+from collections.abc import Set
+from contextlib import suppress
+
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.programs.comet_setup import HOST_AND_PORT
+
+CONNECTIONS_WANTED = 32
+
+
+async def connect(files: ChainFiles, comet: CometClient, members: Set[str] | None) -> set[str]:
+    """Dials missing members, and returns the connected machines that are none. ``members`` is None while they are not known."""
+    connected = {peer.id: peer.address for peer in await comet.peers()}
+    stored = files.read_peers()
+    known = stored | {peer: address for peer, address in connected.items() if re.fullmatch(HOST_AND_PORT, address)}
+    known = {peer: address for peer, address in known.items() if members is None or peer in members}
+    if known != stored:
+        files.write_peers(known)
+    missing = [f"{peer}@{address}" for peer, address in known.items() if peer not in connected]
+    random.shuffle(missing)
+    for peer in missing[: max(0, CONNECTIONS_WANTED - len(connected))]:
+        with suppress(RpcRefused):  # one member's bad address must not keep the others from being dialled
+            await comet.call("dial_peers", peers=[peer], persistent=False, unconditional=False, private=False)
+    return set() if members is None else connected.keys() - members

@@ -1,0 +1,1 @@
+"""Installs geth and CometBFT, starts them, and talks to them."""

@@ -1,0 +1,101 @@
+"""Asks CometBFT through its Unix socket."""
+
+import base64
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import aiohttp
+
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.errors import ChainUnavailable
+from veil.members_chain.files import short_path
+
+ANSWER_DEADLINE_S = 60.0
+
+PROPOSE, PREVOTE, PRECOMMIT = 1, 2, 3
+"""CometBFT numbers the steps in which a validator signs like this."""
+
+
+class VotingStep(NamedTuple):
+    height: int
+    round: int
+    step: int = PROPOSE
+
+
+class CometPeer(NamedTuple):
+    """Describes a connected machine. It has proved its ``id``, and only claims the rest."""
+
+    id: str
+    address: str
+    validator: str
+
+
+@dataclass(frozen=True)
+class VotingState:
+    """Describes the height that is being decided: the last vote of each validator that has voted, and where each peer is."""
+
+    at: VotingStep
+    validators: tuple[bytes, ...]
+    votes: dict[bytes, VotingStep]
+    peers_at: dict[str, VotingStep]
+
+
+class CometClient:
+    """Raises ChainUnavailable when CometBFT is away, and RpcRefused when it answers with an error."""
+
+    def __init__(self, socket: Path) -> None:
+        self._socket = socket
+
+    async def call(self, method: str, **params: Any) -> Any:
+        body = {"jsonrpc": "2.0", "id": 0, "method": method, "params": params}
+        try:
+            with short_path(self._socket) as path:
+                async with (
+                    aiohttp.ClientSession(connector=aiohttp.UnixConnector(path)) as session,  # noqa: TID251 - the service's child
+                    session.post("http://cometbft/", json=body, timeout=aiohttp.ClientTimeout(ANSWER_DEADLINE_S)) as response,
+                ):
+                    answer = await response.json()
+        except (OSError, aiohttp.ClientError) as error:
+            raise ChainUnavailable("CometBFT does not answer", hint="see `systemctl status veil-chain`") from error
+        if "error" in answer:
+            raise RpcRefused(method, answer["error"]["code"], str(answer["error"].get("data")))
+        return answer["result"]
+
+    async def broadcast(self, transaction: bytes) -> bool:
+        """True if the application has accepted the transaction."""
+        return not (await self.call("broadcast_tx_sync", tx=base64.b64encode(transaction).decode()))["code"]
+
+    async def is_catching_up(self) -> bool:
+        return bool((await self.call("status"))["sync_info"]["catching_up"])
+
+    async def peers(self) -> list[CometPeer]:
+        found = [peer["node_info"] for peer in (await self.call("net_info"))["peers"]]
+        return [CometPeer(one["id"], one["listen_addr"], one["moniker"]) for one in found]
+
+    async def signers(self, height: int) -> set[str]:
+        """Returns the ids of the validators whose votes are stored with a block."""
+        commit = (await self.call("commit", height=str(height)))["signed_header"]["commit"]
+        return {one["validator_address"].lower() for one in commit["signatures"] if one["signature"]}
+
+    async def voting(self) -> VotingState:
+        found = await self.call("dump_consensus_state")
+        own = found["round_state"]
+        validators = tuple(base64.b64decode(one["pub_key"]["value"]) for one in own["validators"]["validators"])
+        votes = {
+            key: VotingStep(int(own["height"]), int(each["round"]), step)
+            for each in own["votes"]
+            for step, name in ((PREVOTE, "prevotes"), (PRECOMMIT, "precommits"))
+            for key, vote in zip(validators, each[name], strict=True)
+            if vote != "nil-Vote"
+        }
+        peers = {
+            one["node_address"].partition("@")[0]: _step(one["peer_state"]["round_state"])
+            for one in found["peers"]
+            if one["peer_state"]
+        }
+        return VotingState(_step(own), validators, votes, peers)
+
+
+def _step(state: dict[str, Any]) -> VotingStep:
+    return VotingStep(int(state["height"]), int(state["round"]))

@@ -1,0 +1,115 @@
+"""Writes CometBFT's settings, genesis and keys, before each of its starts."""
+
+import base64
+import hashlib
+import json
+import re
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any
+
+from veil.durable import make_folder, replace_file
+from veil.identity import Identity
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.rules.blocks import IDLE_S, PROPOSAL_MAX_BYTES
+from veil.members_chain.rules.genesis import Genesis
+from veil.members_chain.rules.membership import POWER
+
+HOST_AND_PORT = r"(\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z._-]{1,253}):[0-9]{1,5}"
+
+EVIDENCE_MAX_BYTES = 1 << 20
+
+
+@dataclass(frozen=True)
+class BlockPace:
+    """Holds the pauses between blocks. Timestamps are whole seconds and must grow, so faster blocks would outrun the clock."""
+
+    busy_s: float = 1
+    idle_s: float = IDLE_S
+
+
+def comet_id(key: bytes) -> str:
+    """Returns CometBFT's name for the machine or the validator that has this Ed25519 key."""
+    return hashlib.sha256(key).digest()[:20].hex()
+
+
+def with_port(host: str, port: int) -> str:
+    """Returns HOST:PORT, unless ``host`` is that already."""
+    if re.fullmatch(HOST_AND_PORT, host):
+        return host
+    return f"[{host.strip('[]')}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, *, signs: bool) -> list[str]:
+    """Returns the arguments that start CometBFT. Unless it ``signs``, it gets a key that is no validator's. Raises OSError."""
+    home = files.consensus(genesis)
+    documents = {
+        "genesis.json": _genesis(genesis),
+        "node_key.json": _key(Identity.load(files.directory / "peer.key")),
+        "priv_validator_key.json": _key(files.validator() if signs else Identity.generate()),
+    }
+    for name, document in documents.items():
+        replace_file(home / "config" / name, json.dumps(document).encode())
+    lines = [f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in _settings(files, genesis, pace).items()]
+    replace_file(home / "config" / "config.toml", "".join(lines).encode())
+    make_folder(home / "data")
+    files.comet_socket.unlink(missing_ok=True)
+    return ["start", "--home", str(home)]
+
+
+def drop_old_logs(files: ChainFiles, genesis: Genesis) -> None:
+    """Deletes all but two full files of the write-ahead log. CometBFT keeps a gigabyte, and reads only the last height."""
+    full = (files.consensus(genesis) / "data" / "cs.wal").glob("wal.[0-9]*")
+    for path in sorted(full, key=lambda one: (len(one.name), one.name))[:-2]:
+        path.unlink(missing_ok=True)
+
+
+def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str, Any]:
+    address = files.read_address()
+    return {
+        "moniker": comet_id(files.validator().peer_id),
+        "proxy_app": f"unix://{files.abci_socket.name}",
+        "priv_validator_state_file": str(files.last_signed(genesis)),
+        "log_level": "error",
+        "filter_peers": True,
+        "rpc.laddr": f"unix://{files.comet_socket.name}",
+        "rpc.unsafe": True,  # for dial_peers; only the directory's owner reaches the socket
+        "p2p.laddr": f"tcp://0.0.0.0:{address.port}",
+        "p2p.external_address": with_port(address.host, address.port),
+        "p2p.addr_book_strict": False,
+        "p2p.allow_duplicate_ip": True,
+        "p2p.max_num_inbound_peers": 200,
+        "p2p.flush_throttle_timeout": "10ms",
+        "mempool.cache_size": 0,  # geth knows what it has seen
+        "mempool.max_tx_bytes": 128 << 10,
+        "mempool.max_txs_bytes": 32 << 20,
+        "consensus.timeout_commit": f"{pace.busy_s}s",
+        "consensus.create_empty_blocks_interval": f"{pace.idle_s}s",
+        "storage.discard_abci_responses": True,
+        "tx_index.indexer": "null",
+    }
+
+
+def _genesis(genesis: Genesis) -> dict[str, Any]:
+    return {
+        "genesis_time": datetime.fromtimestamp(genesis.time_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        "chain_id": f"veil-{genesis.digest.hex()[:32]}",
+        "consensus_params": {
+            "block": {"max_bytes": str(PROPOSAL_MAX_BYTES + EVIDENCE_MAX_BYTES), "max_gas": "-1"},
+            "evidence": {
+                "max_age_num_blocks": "100000",
+                "max_age_duration": str(48 * 3600 * 10**9),
+                "max_bytes": str(EVIDENCE_MAX_BYTES),
+            },
+            "validator": {"pub_key_types": ["ed25519"]},
+        },
+        "validators": [{"pub_key": _typed("PubKey", key), "power": str(POWER)} for key in genesis.start.validators],
+    }
+
+
+def _key(identity: Identity) -> dict[str, Any]:
+    return {"priv_key": _typed("PrivKey", identity.seed.reveal() + identity.peer_id)}
+
+
+def _typed(kind: str, key: bytes) -> dict[str, str]:
+    return {"type": f"tendermint/{kind}Ed25519", "value": base64.b64encode(key).decode()}

@@ -1,0 +1,64 @@
+"""Gives geth its first block and its options. It has no peers: CometBFT carries blocks and transactions."""
+
+import json
+import shutil
+import subprocess
+from typing import Any
+
+from veil import subprocesses
+from veil.durable import replace_file
+from veil.errors import ChainUnavailable
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.programs.install import program
+from veil.members_chain.rules.blocks import GAS_LIMIT, TIP_WEI
+from veil.members_chain.rules.genesis import Genesis
+
+INIT_DEADLINE_S = 120.0
+
+BASE_FEE_LEAST_WEI = 7
+"""EIP-1559 rounds a smaller step down to nothing."""
+
+_FORKS = "homestead eip150 eip155 eip158 byzantium constantinople petersburg istanbul berlin london"
+
+
+def _first_block(genesis: Genesis) -> dict[str, Any]:
+    """The rules are those of Shanghai, which has withdrawals and no blobs."""
+    forks = {f"{name}Block": 0 for name in _FORKS.split()}
+    return {
+        "config": {"chainId": genesis.chain_id, **forks, "terminalTotalDifficulty": 0, "shanghaiTime": 0},
+        "timestamp": hex(genesis.time_s),
+        "extraData": f"0x{genesis.chain_id:016x}",
+        "difficulty": "0x0",
+        "gasLimit": hex(GAS_LIMIT),
+        "baseFeePerGas": hex(BASE_FEE_LEAST_WEI),
+        "alloc": {account.hex(): {"balance": hex(gwei * 10**9)} for account, gwei in genesis.funded_gwei},
+    }
+
+
+async def initialise(files: ChainFiles, genesis: Genesis) -> None:
+    """Makes geth's database unless it is there. Raises ChainUnavailable, OSError."""
+    first, done = files.geth / "genesis.json", files.geth / "initialised"
+    if done.exists():
+        return
+    shutil.rmtree(files.geth, ignore_errors=True)
+    replace_file(first, json.dumps(_first_block(genesis)).encode())
+    process = await subprocesses.start(program("geth"), f"--datadir={files.geth}", "init", str(first), stderr=subprocess.PIPE)
+    _, said = await subprocesses.finish(process, deadline_s=INIT_DEADLINE_S)
+    if process.returncode:
+        raise ChainUnavailable(f"geth cannot make its database: {said.decode(errors='replace')[-500:]}")
+    replace_file(done, b"")
+
+
+def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
+    return [
+        *(f"--datadir={files.geth}", f"--networkid={genesis.chain_id}", "--syncmode=full", "--verbosity=1"),
+        *("--nodiscover", "--maxpeers=0", "--nat=none", "--port=0", "--netrestrict=127.0.0.1/32"),
+        *(f"--ipcpath=/proc/self/cwd/{files.geth_socket.name}", "--authrpc.addr=127.0.0.1", "--authrpc.port=0"),
+        # Without a write buffer, a crash loses the state of 128 blocks at most.
+        *("--cache=64", "--cache.gc=0", "--history.state=1024", "--datadir.minfreedisk=0"),
+        # What the registry answers must not depend on a machine's speed.
+        *("--rpc.evmtimeout=0", "--rpc.txfeecap=0"),
+        *(f"--miner.gaslimit={GAS_LIMIT}", f"--miner.gasprice={TIP_WEI}", "--miner.recommit=500ms"),
+        # A member's high tips must not raise the tip that geth suggests to the others.
+        *(f"--gpo.maxprice={TIP_WEI}", f"--txpool.pricelimit={TIP_WEI}", "--txpool.nolocals"),
+    ]

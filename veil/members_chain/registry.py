@@ -1,0 +1,84 @@
+"""Reads from the registry, at geth's newest block, what the chain has to know."""
+
+from collections import defaultdict
+from typing import Any, NamedTuple
+
+from eth_abi.abi import decode
+from eth_abi.exceptions import DecodingError
+from eth_hash.backends.pysha3 import keccak256 as keccak
+
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.organisation_names import name_in
+from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
+from veil.members_chain.rules.membership import ChainMembership
+from veil.members_chain.rules.removals import ChainParty
+
+VIEW_GAS = 50_000_000
+
+_CONTRACT_FAILED = ("execution reverted", "out of gas", "invalid opcode", "invalid jump", "stack ")
+"""Every member gets these errors alike. Any other error is this machine's own, and must not pass for an answer."""
+
+_RECORDS = "(bytes32,address,uint64,bool,bytes32,bytes32,address)[]"
+
+
+class _Record(NamedTuple):
+    name: bytes
+    key: str
+    joined: int
+    is_witness: bool
+    seat: bytes
+    validator: bytes
+    offered_key: str
+
+
+def selector(signature: str) -> bytes:
+    return keccak(signature.encode())[:4]
+
+
+class RegistryReader:
+    """Answers also before the registry is deployed."""
+
+    def __init__(self, geth: GethClient, registry: str) -> None:
+        self._geth = geth
+        self._registry = registry
+
+    async def membership(self) -> ChainMembership | None:
+        """Returns None if the registry gives no answer."""
+        validators = await self._view("validators()", "bytes32[]")
+        members = await self._view("chainMembers()", "bytes32[]", "address[]")
+        if validators is None or members is None:
+            return None
+        return ChainMembership(validators[0], peers=members[0], accounts=tuple(map(from_hex, members[1])))
+
+    async def names(self) -> dict[bytes, str]:
+        """Returns the organisation or witness of each validator key; the oldest, if others have copied the key."""
+        return {record.validator: name_in(record.name) for record in reversed((await self._records()).values())}
+
+    async def parties(self) -> list[ChainParty]:
+        """Returns the organisations that have a vote."""
+        voters, members = defaultdict(set), await self.membership()
+        for account in members.accounts if members else ():
+            if found := await self._view("voterOf(address)", "address", "uint64", argument=account.rjust(32, b"\0")):
+                voters[found[0]].add(account)
+        records = await self._records()
+        return [ChainParty(name_in(one.name), frozenset(voters[key])) for key, one in records.items() if not one.is_witness]
+
+    async def _records(self) -> dict[str, _Record]:
+        ids, records = await self._view("organisations()", "address[]", _RECORDS) or ((), ())
+        return dict(sorted(zip(ids, map(_Record._make, records), strict=False), key=lambda pair: pair[1].joined))
+
+    async def result(self, data: bytes, sender: str = to_hex(bytes(20))) -> bytes | None:
+        """Returns what a call would give, or None if the registry refuses it."""
+        call = {"from": sender, "to": self._registry, "data": to_hex(data), "gas": hex(VIEW_GAS)}
+        try:
+            return from_hex(await self._geth.call("eth_call", call, "latest"))
+        except RpcRefused as error:
+            if error.said.startswith(_CONTRACT_FAILED):
+                return None
+            raise
+
+    async def _view(self, signature: str, *types: str, argument: bytes = b"") -> tuple[Any, ...] | None:
+        try:
+            return decode(types, await self.result(selector(signature) + argument) or b"")
+        except DecodingError:
+            return None

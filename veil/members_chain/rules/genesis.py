@@ -1,0 +1,47 @@
+"""Defines all that a machine has to be given before it can verify the chain."""
+
+import hashlib
+from typing import Annotated
+
+import msgspec
+
+from veil.errors import WireInvalid
+
+Bytes32 = Annotated[bytes, msgspec.Meta(min_length=32, max_length=32)]
+Bytes20 = Annotated[bytes, msgspec.Meta(min_length=20, max_length=20)]
+Whole = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
+
+
+class ConsensusStart(msgspec.Struct, frozen=True, array_like=True):
+    """Says where consensus begins: at block 0, or after a recovery on top of the block with ``number`` and ``block_hash``."""
+
+    validators: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1)]
+    removed: tuple[Bytes32, ...] = ()
+    number: Whole = 0
+    block_hash: bytes = b""
+
+
+class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"):
+    """Describes one chain. A recovery replaces ``start``, and so changes the digest but not the chain's id."""
+
+    name: str
+    chain_id: Whole
+    time_s: Annotated[int, msgspec.Meta(ge=0, le=2**36)]
+    registry: Annotated[str, msgspec.Meta(pattern="^0x[0-9a-fA-F]{40}$")]
+    funded_gwei: tuple[tuple[Bytes20, Whole], ...]
+    start: ConsensusStart
+
+    def to_bytes(self) -> bytes:
+        return msgspec.msgpack.encode(self)
+
+    @classmethod
+    def from_bytes(cls, data: bytes) -> "Genesis":
+        """Raises WireInvalid."""
+        try:
+            return msgspec.msgpack.decode(data, type=cls)
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            raise WireInvalid(f"not a genesis that this release of Veil knows: {error}") from error
+
+    @property
+    def digest(self) -> bytes:
+        return hashlib.sha256(self.to_bytes()).digest()

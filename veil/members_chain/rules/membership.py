@@ -1,0 +1,35 @@
+"""Decides who validates after a block, from what the registry says at that block."""
+
+from collections.abc import Iterable
+
+import msgspec
+
+POWER = 10
+"""Each validator's voting power. With 1, CometBFT would round one of four up to a third, and skip its fast catching up."""
+
+TAKES_BLOCKS = 2
+"""CometBFT's validators change so many blocks after the one that names them."""
+
+
+class ChainMembership(msgspec.Struct, frozen=True):
+    """Says who validates, whose keys never validate again, who connects, and who gets gas. Each list is sorted."""
+
+    validators: tuple[bytes, ...]
+    removed: tuple[bytes, ...] = ()
+    peers: tuple[bytes, ...] = ()
+    accounts: tuple[bytes, ...] = ()
+
+    def following(self, registry: "ChainMembership", lost: Iterable[bytes] = ()) -> "ChainMembership":
+        """Returns the next membership. While the registry names no usable validator, the present ones stay."""
+        removed = {*self.removed, *lost}
+        validators = set(registry.validators) - removed or set(self.validators) - removed or set(self.validators)
+        return ChainMembership(*(tuple(sorted(set(each))) for each in (validators, removed, registry.peers, registry.accounts)))
+
+    def powers_since(self, before: "ChainMembership") -> list[tuple[bytes, int]]:
+        """Returns the validators that came or went, each with its new power."""
+        return [(key, POWER if key in self.validators else 0) for key in sorted({*self.validators} ^ {*before.validators})]
+
+
+def quorum(validators: int) -> int:
+    """Returns how many validators have to sign a block."""
+    return 2 * validators // 3 + 1

@@ -1,0 +1,186 @@
+"""Runs `veil chain run`: starts geth and CometBFT, answers as their application, and restarts all when one fails."""
+
+import asyncio
+import fcntl
+import logging
+import shutil
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import Signer
+from veil.errors import Conflict, StorageUnavailable, VeilError
+from veil.identity import Identity
+from veil.loops import RETRY_MAX_S, Backoff
+from veil.members_chain import peers
+from veil.members_chain.application import ChainApplication
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.last_signed import ListeningPeriod, move_up
+from veil.members_chain.mempool import TransactionCarrier
+from veil.members_chain.programs import abci, comet_setup, geth_setup
+from veil.members_chain.programs.children import running, until_it_answers
+from veil.members_chain.programs.comet import CometClient, VotingStep
+from veil.members_chain.programs.comet_setup import BlockPace
+from veil.members_chain.programs.geth import GethClient
+from veil.members_chain.programs.install import PINNED, program
+from veil.members_chain.registry import RegistryReader, selector
+from veil.members_chain.status import STOPPED_S
+from veil.types import Address, Clock, SystemClock
+
+log = logging.getLogger(__name__)
+
+LOOK_S = 3.0
+LISTEN_S = 0.3
+
+FREE_MIN_BYTES = 64 << 20
+"""With less room on the disk the programs are stopped, while they can still close their databases."""
+
+
+class _Restart(Exception):
+    """CometBFT has to start again, for the reason in the message."""
+
+
+class ChainService:
+    """Runs the chain in ``directory``. ``signer`` has the account that announces the validator. Raises ConfigInvalid."""
+
+    def __init__(self, directory: Path, signer: Signer, *, pace: BlockPace | None = None, clock: Clock | None = None) -> None:
+        self._files = ChainFiles(directory)
+        self._genesis = self._files.read_genesis()
+        self._address = self._files.read_address()
+        self._peer = Identity.load(directory / "peer.key").peer_id
+        self._signer = signer
+        self._pace = pace or BlockPace()
+        self._clock = clock or SystemClock()
+        self._geth = GethClient(self._files.geth_socket)
+        self._comet = CometClient(self._files.comet_socket)
+        self._is_serving = self._may_sign = False
+        for name in PINNED:
+            program(name)
+
+    async def run(self) -> None:
+        """Runs until it is cancelled. Raises Conflict if the directory has a service already."""
+        with (self._files.root / "lock").open("a") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError as error:
+                raise Conflict(f"the chain of {self._files.directory} runs already", hint="see `veil chain status`") from error
+            backoff = Backoff()
+            while True:
+                began_s = self._clock.monotonic_s()
+                log.error("restarting the chain's programs: %s", await _ended_by(self._run_geth(), VeilError, OSError))
+                if self._clock.monotonic_s() - began_s > RETRY_MAX_S:
+                    backoff.worked()
+                await asyncio.sleep(backoff.failed())
+
+    async def _run_geth(self) -> None:
+        self._check_room()
+        await geth_setup.initialise(self._files, self._genesis)
+        async with running("geth", geth_setup.arguments(self._files, self._genesis), self._files.root):
+            await until_it_answers(self._geth.block)
+            self._is_serving = self._may_sign = False
+            while True:
+                log.info("restarting CometBFT: %s", await _ended_by(self._run_comet(), _Restart))
+
+    async def _run_comet(self) -> None:
+        if (genesis := self._files.read_genesis()) != self._genesis:
+            self._genesis, self._may_sign = genesis, False
+        if self._files.validator_key.exists() and not self._may_sign:  # a new key has signed nothing
+            await self._listen()
+        self._may_sign = True
+        async with self._consensus(signs=True) as application:
+            await self._keep_announced(application)
+
+    @asynccontextmanager
+    async def _consensus(self, *, signs: bool) -> AsyncIterator[ChainApplication]:
+        carrier = TransactionCarrier(self._geth, self._comet)
+        application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
+        arguments = comet_setup.configure(self._files, self._genesis, self._pace, signs=signs)
+        move_up(self._files.last_signed(self._genesis), VotingStep(0, 0, 0))
+        async with abci.serving(self._files.abci_socket, application), running("cometbft", arguments, self._files.root) as tasks:
+            await until_it_answers(self._comet.is_catching_up)
+            if not self._is_serving:  # only now has geth all blocks again that it had before a crash
+                await self._geth.serve(self._address.rpc_port)
+                self._is_serving = True
+            log.info("at block %d, %s", application.head.number, "ready to sign" if signs else "listening before it signs")
+            work = list(map(tasks.create_task, (self._watch(application), carrier.spread_new(), carrier.spread_waiting())))
+            yield application
+            for task in work:
+                task.cancel()
+
+    async def _listen(self) -> None:
+        async with self._consensus(signs=False) as application:
+            is_alone = not self._files.read_peers() and {*application.membership.peers} <= {self._peer}
+            period = ListeningPeriod(self._files.validator().peer_id, self._clock.monotonic_s(), is_alone=is_alone)
+            while True:
+                state, connected = await self._comet.voting(), await self._comet.peers()
+                if step := period.last_step(state, connected, application.head.number, self._clock.monotonic_s()):
+                    break
+                await asyncio.sleep(LISTEN_S)
+        move_up(self._files.last_signed(self._genesis), step)
+
+    async def _watch(self, application: ChainApplication) -> None:
+        while True:
+            self._check_room()
+            comet_setup.drop_old_logs(self._files, self._genesis)
+            if self._files.read_genesis() != self._genesis:
+                raise _Restart("the organisations have recovered the chain")
+            members = application.member_ids if await self._is_current(application) else None
+            if await peers.connect(self._files, self._comet, members):
+                raise _Restart("a connected machine has left the cluster")
+            await asyncio.sleep(LOOK_S)
+
+    async def _is_current(self, application: ChainApplication) -> bool:
+        """True if this machine is a member, and has the newest blocks."""
+        is_fresh = self._clock.now_s() - application.head.time_s < STOPPED_S
+        return is_fresh and self._peer in application.membership.peers and not await self._comet.is_catching_up()
+
+    async def _keep_announced(self, application: ChainApplication) -> None:
+        key, registry = self._files.validator().peer_id, RegistryReader(self._geth, self._genesis.registry)
+        call, looked_at = selector("setValidator(bytes32)") + key, b""
+        while True:
+            if key in application.membership.removed:
+                self._files.validator_key.unlink()
+                raise _Restart("the organisations have removed this validator, which takes a new key")
+            if looked_at != application.head.state_root and await self._is_current(application):
+                looked_at, named = application.head.state_root, await registry.membership()
+                if named and key not in named.validators and await registry.result(call, self._signer.address) is not None:
+                    await self._send(call)
+            await asyncio.sleep(self._pace.busy_s)
+
+    async def _send(self, call: bytes) -> None:
+        registry = Address(self._genesis.registry)
+        endpoints = Endpoints([self._address.rpc_url], registry)
+        sender = Sender(endpoints, self._signer)
+        try:
+            await sender.send(registry, call)
+            log.info("the registry names this machine as a validator")
+        except VeilError as error:
+            log.warning("this machine could not become a validator, and will try again: %s", error.message)
+        finally:
+            await sender.close()
+            await endpoints.close()
+
+    def _check_room(self) -> None:
+        if shutil.disk_usage(self._files.root).free < FREE_MIN_BYTES:
+            raise StorageUnavailable(f"the disk of {self._files.root} has less than {FREE_MIN_BYTES >> 20} MiB free")
+
+
+async def _ended_by(work: Coroutine[None, None, None], *expected: type[Exception]) -> BaseException:
+    """Returns the first error of endless ``work``, and raises it if it is not expected.
+
+    The work has a task of its own, because a task group that fails can swallow the cancellation of its task.
+    """
+    task = asyncio.create_task(work)
+    try:
+        await asyncio.wait([task])
+    finally:
+        task.cancel()
+        (error,) = await asyncio.gather(task, return_exceptions=True)
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    assert error is not None
+    if not isinstance(error, expected):
+        raise error
+    return error
