@@ -59,6 +59,7 @@ SECTIONS = {
         "image": ("nodes.image", "load container images into a node"),
         "dataset": ("nodes.dataset", "decide what runs on a node's datasets"),
         "evaluator": ("nodes.evaluator", "install what key committee members need"),
+        "chain": ("chain.chain", "run and repair the members' own chain"),
         "doctor": ("diagnosis.doctor", "check a node and its machine"),
         "kubeconfig": ("kubeconfig", "print a kubeconfig for kubectl and others"),
     },
