@@ -44,6 +44,9 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
 	@$(PYTEST) -s tests/organisations/test_organisations.py
 
+test-founding: setup $(GETH) $(COMETBFT) ## by the manual's page alone: three organisations found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
+	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_founding.py
+
 test-nat: setup ## three organisations that others cannot simply dial: a router, a firewall, IPv6 alone (a minute; root)
 	@$(PYTEST) tests/organisations/test_behind_nat.py
 

@@ -47,9 +47,9 @@ class Organisations:
         """With containerd, and a chain that they reach."""
         self.cluster.chain.start()
         await self.cluster.chain.until_it_answers()
-        await asyncio.gather(*(self._has_containerd(one) for one in self.operators))
+        await asyncio.gather(*(self.give_containerd(one) for one in self.operators))
 
-    async def _has_containerd(self, operator: Operator) -> None:
+    async def give_containerd(self, operator: Operator) -> None:
         machine = operator.machine
         await machine.start_containerd()
         daemon, number = machine.containerd, self.cluster.machines.index(machine)

@@ -64,14 +64,19 @@ class Reader:
     async def type_in(self, block: Block, timeout_s: float) -> Typed:
         return await self.types(block.text, timeout_s=timeout_s)
 
-    async def types(self, text: str, *, timeout_s: float = 180.0) -> Typed:
+    @property
+    def variables(self) -> dict[str, str]:
+        """The whole environment of a new shell."""
         own = {"HOME": str(self.home), "PATH": f"{self._programs}:{PATH}", "LANG": "C.UTF-8", "NO_COLOR": "1"}
+        return own | dict(self.environment)
+
+    async def types(self, text: str, *, timeout_s: float = 180.0) -> Typed:
         process = await asyncio.create_subprocess_exec(
             *(*self._at, "bash", "-c", _SESSION.format(text=text)),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
-            env=own | dict(self.environment),
+            env=self.variables,
             cwd=self.home,
         )
         try:

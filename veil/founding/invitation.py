@@ -14,8 +14,9 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.durable import replace_file
 from veil.errors import InvalidInput, WireInvalid
 from veil.types import Address, Secret
-from veil.wire.codec import Bytes32, Message, UInt, decode, encode, sha256
+from veil.wire.codec import Message, decode, encode, sha256
 from veil.wire.names import LABEL
+from veil.wire.scalars import Bytes32, UInt
 
 PREFIX = "veil1"
 CHECK_BYTES = 4
@@ -41,7 +42,7 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
     name: Name
     kind: JoinKind
     chain_id: UInt
-    registry: Annotated[str, Meta(pattern="^0x[0-9a-fA-F]{40}$")]
+    registry: Annotated[str, Meta(pattern=r"^0x[0-9a-fA-F]{40}\Z")]
     genesis: bytes
     """The digest of the members' chain; empty on an outside chain."""
     host: Annotated[str, Meta(pattern=r"^[A-Za-z0-9.:-]+\Z")]

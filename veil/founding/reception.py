@@ -24,7 +24,8 @@ from veil.members_chain.files import ChainFiles
 from veil.printable import printable
 from veil.services.carrier.encryption import server_context
 from veil.types import Address, Clock
-from veil.wire.codec import Bytes32, Message, UInt, decode, encode
+from veil.wire.codec import Message, decode, encode
+from veil.wire.scalars import Bytes32, UInt
 
 PORT = 4004
 PATH = "/join"

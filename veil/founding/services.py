@@ -48,13 +48,14 @@ class SystemdServices:
         """Starts it, now and at every boot. Raises Unavailable, OSError."""
         for name in _UNITS_OF[service]:
             if not (unit := UNITS / f"{name}.service").exists():
-                replace_file(unit, self.unit_text(Path(_prefix(), "lib/systemd/system", unit.name).read_text()).encode())
+                replace_file(unit, self._text_of(unit.name).encode())
                 unit.chmod(0o644)
         for command in (["daemon-reload"], ["enable", "--now", f"veil-{service}"]):
             if (ran := subprocesses.run(["systemctl", *command], capture_output=True, text=True)).returncode:
                 raise Unavailable(f"systemctl {command[0]} failed: {ran.stderr.strip()}", hint=self.log_hint(service))
 
-    def unit_text(self, shipped: str) -> str:
+    def _text_of(self, unit: str) -> str:
+        shipped = Path(_prefix(), "lib/systemd/system", unit).read_text()
         paths = {_DEFAULT_PREFIX: _prefix(), str(DEFAULT_DIRECTORY): str(self.directory)}
         return re.sub("|".join(paths), lambda found: paths[found[0]], shipped)
 

@@ -5,7 +5,7 @@ from veil.members_chain.rules.membership import quorum
 VALIDATORS_FOR_A_FAULT = 4
 
 TWO_ORGANISATIONS = (
-    "with two organisations, neither can decrypt alone. But no decryption is checked, a cheat in the ceremony succeeds once in 16, "
+    "with two organisations, neither can decrypt alone. But no decryption is checked, a cheating dealer succeeds once in 16, "
     "and each learns of the other's room from where its replicas land"
 )
 

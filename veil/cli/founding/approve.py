@@ -43,7 +43,9 @@ def approve(name: str | None, words: str | None, directory: Path, output: str) -
     elif fields["state"] == "Admitted":
         click.echo(f"the words match, and {name} is admitted: tell them so")
     else:
-        click.echo(f"the words match: {fields['approvals']} of {fields['needed']} approvals. Other members run `veil approve {name}`")
+        click.echo(
+            f"the words match: {fields['approvals']} of {fields['needed']} approvals. Other members run `veil approve {name}`"
+        )
 
 
 async def _approve(directory: Path, name: str, words: str | None) -> Obj:
@@ -62,7 +64,7 @@ async def _approve(directory: Path, name: str, words: str | None) -> Obj:
         if (meant := next((one for one in asking if six_words(answers.charter, genesis, one.digest) == heard), None)) is None:
             raise Untrusted(
                 f"these are not the words of the request of {name}, so nothing was approved",
-                hint=f"if you typed them right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",
+                hint=f"if you typed right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",
             )
         with progress(f"approving {name}"):
             return invitation_fields(await council.approve(meant.ticket, meant.digest))

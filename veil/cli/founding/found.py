@@ -1,6 +1,7 @@
 """Implements `veil found`: this machine becomes the first member of a new cluster."""
 
 import asyncio
+import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -49,10 +50,10 @@ def found(
     from veil.errors import ConfigInvalid
     from veil.founding.answers import OperatorAnswers, read_answers
     from veil.founding.invitation import Charter
-    from veil.wire.names import is_node_name
+    from veil.wire.names import LABEL
 
     if (answers := read_answers(directory)) is None:
-        if not is_node_name(cluster := answer(cluster, "CLUSTER", "The cluster's name")):
+        if not re.match(LABEL, cluster := answer(cluster, "CLUSTER", "The cluster's name")):
             raise ConfigInvalid(f"{cluster!r} cannot be a cluster's name", hint="use small letters, digits and dashes")
         name_word(organisation := answer(organisation, "--organisation", "Your organisation's name"))
         charter = Charter(

@@ -30,7 +30,9 @@ if TYPE_CHECKING:
 @click.option("--revoke", is_flag=True, help="end your invitation of NAME")
 @directory_option
 @output_option
-def invite(name: str | None, node: bool, witness: bool, expires: str, lists: bool, revoke: bool, directory: Path, output: str) -> None:
+def invite(
+    name: str | None, node: bool, witness: bool, expires: str, lists: bool, revoke: bool, directory: Path, output: str
+) -> None:
     """Invite the organisation NAME, and print the line that it joins with.
 
     Send the line by mail. It lets one machine ask, and admits nobody. Repeating the command prints the same line.
@@ -51,7 +53,9 @@ def invite(name: str | None, node: bool, witness: bool, expires: str, lists: boo
             line = asyncio.run(_invite(directory, name, kind, int(expiry_s)))
         fields = {"name": name, "kind": kind, "invitation": line.text, "expires": rfc3339(line.expiry_s)}
         click.echo(dump(fields, "json") if output == "json" else f"veil join {line.text}")
-        click.echo(f"send this line to {name}. It lasts until {fields['expires']}, and needs port {PORT} of {line.host}", err=True)
+        click.echo(
+            f"send this line to {name}. It lasts until {fields['expires']}, and needs port {PORT} of {line.host}", err=True
+        )
         click.echo(f"when they call you with six words: veil approve {name}", err=True)
 
 

@@ -89,9 +89,13 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     if not machine.answers.organisation:
         admitted = await _await_approvals(machine, line)
         if not (is_confirmed or click.confirm(CONFIRM, err=True)):
-            raise Refused("nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`")
+            raise Refused(
+                "nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`"
+            )
         organisation = admitted.inviter if line.kind == "node" else line.name
-        machine.become_member(organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), admitted.block)
+        machine.become_member(
+            organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), admitted.block
+        )
     if not rpc:
         await machine.start_chain()
     if line.kind != "witness":

@@ -151,7 +151,7 @@ class NewMachine:
         async def lack() -> str:
             has_begun = await ask_chain(rpc, "eth_getTransactionCount", account, "latest")
             is_paid = has_begun or await ask_chain(rpc, "eth_getBalance", account, "latest") >= wanted
-            return "" if is_paid else f"send {ether(wanted)} or more to {account}"
+            return "" if is_paid else f"send {ether(wanted)} ether or more to {account}"
 
         await self.until(f"{account} has ether", lack, "send it", at_once=True)
 

@@ -30,7 +30,15 @@ async def cluster_report(directory: Path) -> Obj:
     if not (has_node or has_chain):
         raise ConfigInvalid(f"there is no node in {directory}", hint="name it with --dir, or run `veil found` or `veil join`")
     report: Obj = {"cluster": answers.charter.cluster if answers else "", "founders": answers.charter.founders if answers else 0}
-    report |= {"organisations": [], "witnesses": [], "chain": None, "keys": None, "spareMachines": None, "survives": [], "next": []}
+    report |= {
+        "organisations": [],
+        "witnesses": [],
+        "chain": None,
+        "keys": None,
+        "spareMachines": None,
+        "survives": [],
+        "next": [],
+    }
     parts = [("chain", _add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node
     is_whole = has_node
     for name, add in parts:
@@ -78,7 +86,9 @@ async def _add_members(directory: Path, report: Obj) -> None:
             if one.request is None:
                 report["next"].append(f"{one.name}: `veil join`, with the line of its invitation")
             else:
-                report["next"].append(f"{', '.join(asked)}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)")
+                report["next"].append(
+                    f"{', '.join(asked)}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)"
+                )
         missing = report["founders"] - len(voters) - sum(one.kind == "organisation" for one in invitations)
         if missing > 0 and projection.active_epoch() is None:
             report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")

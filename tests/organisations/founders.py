@@ -1,0 +1,123 @@
+"""People who found a cluster by its page. Each types in a terminal, and answers the questions there."""
+
+import asyncio
+import json
+import os
+import pty
+import re
+import signal
+import subprocess
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from tests.organisations.operator import Operator
+from tests.organisations.organisations import Organisations
+from tests.organisations.pages import blocks
+from veil.runtime.machine.detached import identify, read_record
+from veil.runtime.machine.leftovers import kill_all
+from veil.types import Obj
+
+PAGE = "how-to/found-a-cluster.md"
+PATIENCE_S = 1200.0
+
+
+@dataclass
+class Terminal:
+    """Holds a command that runs, its keyboard, and the file with its screen."""
+
+    process: subprocess.Popen[bytes]
+    keyboard: int
+    screen: Path
+
+    async def shows(self, pattern: str) -> str:
+        await self._until(lambda: re.search(pattern, self.screen.read_text()) or self.process.poll() is not None)
+        found = re.search(pattern, self.screen.read_text())
+        assert found, self.screen.read_text()
+        return found[found.re.groups]
+
+    async def ends(self, code: int = 0) -> str:
+        await self._until(lambda: self.process.poll() is not None)
+        print(said := self.screen.read_text(), flush=True)
+        assert self.process.returncode == code, said
+        return said
+
+    def kill(self) -> None:
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+    async def _until(self, holds: Callable[[], object]) -> None:
+        deadline_s = time.monotonic() + PATIENCE_S
+        while not holds():
+            assert time.monotonic() < deadline_s, self.screen.read_text()
+            await asyncio.sleep(0.2)
+
+
+class Founders:
+    """Counts every command that they type in ``terminals``."""
+
+    def __init__(self, organisations: Organisations) -> None:
+        self.organisations = organisations
+        self.terminals: list[Terminal] = []
+
+    async def have_machines(self, *with_containerd: Operator) -> None:
+        for one in with_containerd:
+            await self.organisations.give_containerd(one)
+            await one.machine.import_image("docker.io/library/busybox:1.36", self.organisations.cluster.archive)
+        for one in self.organisations.operators:
+            own = {"VEIL_DIR": str(one.machine.node_directory), "ADDRESS": one.machine.cable.wire.address}
+            one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
+
+    def types(self, one: Operator, heading: str, answers: str = "", **known: str) -> Terminal:
+        (block,) = (block for block in blocks(PAGE) if block.typed and block.heading.startswith(heading))
+        (keyboard, line), screen = pty.openpty(), one.home / f"screen-{len(self.terminals)}"
+        screen.write_text(f"{one.name}$ {block.text.splitlines()[-1]}\n")
+        with screen.open("ab") as out, one.machine.cable.wire.inside():
+            command, variables = ["bash", "-euc", block.text], one.variables | known
+            process = subprocess.Popen(command, stdin=line, stdout=out, stderr=out, env=variables, cwd=one.home, process_group=0)
+        os.close(line)
+        os.write(keyboard, answers.encode())
+        self.terminals.append(Terminal(process, keyboard, screen))
+        return self.terminals[-1]
+
+    async def invites(self, one: Operator, name: str, heading: str = "2. Invite") -> str:
+        return re.findall(r"^veil join (\w+)$", await self.types(one, heading, NAME=name).ends(), re.M)[0]
+
+    async def admit(self, joining: Terminal, name: str, *approvers: Operator) -> None:
+        """The telephone call."""
+        words = await joining.shows(r"words: (.+)\n")
+        for one in approvers:
+            assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
+        os.write(joining.keyboard, b"y\n")
+
+    async def status(self, one: Operator, holds: Callable[[Obj], object], what: str) -> Obj:
+        deadline_s = time.monotonic() + PATIENCE_S
+        while True:
+            typed = await one.types("veil status -o json")
+            assert typed.code == 0, typed.err
+            if holds(status := json.loads(typed.out)):
+                self.organisations.say(what)
+                return status
+            assert time.monotonic() < deadline_s, f"{what}: {typed.out}"
+            await asyncio.sleep(10)
+
+    def close(self) -> None:
+        for terminal in self.terminals:
+            terminal.kill()
+            os.close(terminal.keyboard)
+        for one in self.organisations.operators:
+            kill_services(one)
+            for log in one.machine.node_directory.glob("[cn]*.log"):
+                print(f"--- {log}", *[line for line in log.read_text().splitlines() if "INFO" not in line][-10:], sep="\n")
+
+
+def kill_services(one: Operator) -> None:
+    """Ends the node and the chain with all their children, as a power cut does."""
+    for service in map(read_record, one.machine.node_directory.glob("*.process")):
+        if service is not None and service.alive():
+            children = (identify(child.pid) for child in psutil.Process(service.pid).children(recursive=True))
+            kill_all([service, *filter(None, children)])

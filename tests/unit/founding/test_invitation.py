@@ -1,0 +1,52 @@
+"""An invitation survives the mail, or is refused. The six words depend on all that both sides have to agree on."""
+
+import textwrap
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.founding.lines import CHARTER, LINE
+from veil.errors import InvalidInput
+from veil.founding.invitation import keep_line, kept_lines, parse_line
+from veil.founding.words import parse_words, six_words
+
+
+@pytest.mark.parametrize("joint", ["", "\r\n", "\n> ", "=\n", "\u00ad", "\u200b "])
+def test_a_line_is_read_as_mail_programs_leave_it(joint: str) -> None:
+    assert parse_line(f"\ufeff“veil join {joint.join(textwrap.wrap(LINE.text.capitalize(), 72))}”.\n") == LINE
+
+
+def test_every_cut_and_every_wrong_character_is_refused() -> None:
+    text = LINE.text
+    for place in range(len(text) - 1):
+        for wrong in (
+            text[:place],
+            text[:place] + "ab"[text[place] == "a"] + text[place + 1 :],
+            f"{text[:place]}ü{text[place:]}x",
+        ):
+            with pytest.raises(InvalidInput, match="incomplete or changed"):
+                parse_line(wrong)
+
+
+@pytest.mark.parametrize("change", [{"name": "x\x1b[2J"}, {"host": "a/b"}, {"registry": LINE.registry + "\n"}])
+def test_a_line_carries_no_free_text(change: dict[str, str]) -> None:
+    with pytest.raises(InvalidInput, match="cannot read"):
+        parse_line(replace(LINE, **change).text)
+
+
+def test_an_expired_line_is_deleted(tmp_path: Path) -> None:
+    keep_line(tmp_path, LINE)
+    assert [list(kept_lines(tmp_path, now_s)) for now_s in (0, LINE.expiry_s, 0)] == [[LINE], [], []]
+
+
+def test_the_words_change_with_the_charter_the_chain_and_the_request() -> None:
+    cases = [(CHARTER, b"g", b"r"), (replace(CHARTER, founders=2), b"g", b"r"), (CHARTER, b"G", b"r"), (CHARTER, b"g", b"R")]
+    assert len({placed for case in cases for placed in enumerate(six_words(*case))}) == 24
+
+
+def test_words_are_read_as_people_type_them() -> None:
+    assert parse_words("Zoo, able  ACID-act\tadd 6. age.") == ["zoo", "able", "acid", "act", "add", "age"]
+    for typed, said in (("zoo able", "2 words"), ("zoo able acid act add aje", "'aje' is none")):
+        with pytest.raises(InvalidInput, match=said):
+            parse_words(typed)

@@ -1,0 +1,50 @@
+"""The founding commands refuse what is wrong before they store or start anything."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.founding.lines import CHARTER, LINE
+from veil.cli.main import run
+from veil.founding.answers import OperatorAnswers, write_answers
+
+FOUND = "found research --no-systemd --organisation clinic"
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        (FOUND, "--address is missing"),
+        (f"{FOUND} --address host:4001", "neither an IP address nor a host name"),
+        (f"{FOUND} --address 192.0.2.1", "none.sock"),
+        ("found Research", "cannot be a cluster's name"),
+        ("found research --organisation St.Mary", "cannot be the name of an organisation"),
+        ("join {line} --address 192.0.2.1", "give --yes"),
+        ("join {line} --rpc http://127.0.0.1:0", "run their own chain"),
+        ("join {expired}", "expired at 1970"),
+        ("invite lab", "was not made by"),
+        ("invite lab --node --witness", "at most one"),
+        ("status", "there is no node"),
+    ],
+)
+def test_nothing_is_left(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, line: str, said: str
+) -> None:
+    monkeypatch.setenv("VEIL_CONTAINERD_SOCKET", str(tmp_path / "none.sock"))
+    words = line.format(line=LINE.text, expired=replace(LINE, expiry_s=1).text).split()
+    assert run([*words, "--dir", str(tmp_path / "node")]) == 1
+    assert said in capsys.readouterr().err
+    assert not any(tmp_path.iterdir())
+
+
+def test_a_begun_machine_keeps_its_invitation_and_its_answers(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_answers(tmp_path, OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", LINE))
+    for line, said in {
+        f"join {replace(LINE, chain_id=1).text}": "another INVITATION",
+        "join --share 50": "another --share",
+        "found": "has joined research",
+        "approve city": "no member yet",
+    }.items():
+        assert run([*line.split(), "--dir", str(tmp_path)]) == 1
+        assert said in capsys.readouterr().err

@@ -1,0 +1,34 @@
+"""The release's units are installed for this machine's paths, and never over another node's."""
+
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from veil.errors import ConfigInvalid, Conflict, Unavailable
+from veil.founding import services
+from veil.founding.services import SystemdServices
+
+
+async def test_units_name_this_installation_and_keep_an_operators_edits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "lib/systemd").mkdir(parents=True)
+    (tmp_path / "lib/systemd/system").symlink_to(Path(__file__).parents[3] / "packaging/systemd")
+    monkeypatch.setattr(services, "_prefix", lambda: str(tmp_path))
+    monkeypatch.setattr(services, "UNITS", units := tmp_path / "units")
+    monkeypatch.setattr(services.subprocesses, "run", systemctl := Mock(return_value=Mock(returncode=0)))
+    own = SystemdServices(Path("/srv/node"))
+    for service in ("chain", "node"):
+        await own.start(service)
+        assert f"ExecStart={tmp_path}/bin/veil {service} run --dir /srv/node\n" in (units / f"veil-{service}.service").read_text()
+        assert systemctl.call_args.args == (["systemctl", "enable", "--now", f"veil-{service}"],)
+    own.check()
+    with pytest.raises(Conflict, match="runs the node in /srv/node"):
+        SystemdServices(Path("/srv/other")).check()
+    with pytest.raises(ConfigInvalid, match="cannot name"):
+        SystemdServices(Path("/srv/a %h")).check()
+
+    (units / "veil-node.service").write_text("edited")
+    systemctl.return_value = Mock(returncode=1, stderr="no bus")
+    with pytest.raises(Unavailable, match="no bus"):
+        await own.start("node")
+    assert (units / "veil-node.service").read_text() == "edited"

@@ -1,0 +1,15 @@
+"""A cluster survives what both its chain and its committee survive."""
+
+import pytest
+
+from veil.founding.survival import spare_machines, survival, witness_advice
+
+
+@pytest.mark.parametrize(
+    ("validators", "members", "threshold", "spare"),
+    [(1, 0, 0, 0), (2, 2, 2, 0), (3, 3, 2, 0), (4, 2, 2, 0), (4, 3, 2, 1), (6, 5, 3, 1), (7, 5, 3, 2), (None, 3, 2, 1)],
+)
+def test_the_weaker_part_counts(validators: int | None, members: int, threshold: int, spare: int) -> None:
+    assert spare_machines(validators, members, threshold) == spare
+    assert survival(validators, members, threshold)[0].startswith("the loss of" if spare else "no fault")
+    assert bool(witness_advice(validators)) == (validators == 3)
