@@ -172,7 +172,7 @@ class NewMachine:
         name, peer = self.answers.organisation, peer_id_text(self.identity.peer_id)
         wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}, "spec": {"homePeers": [peer]}}
         with self._client() as client:
-            client.apply(CORE_NAMESPACES, wanted)
+            client.apply(CORE_NAMESPACES, wanted, manager="veil")
 
     async def await_conditions(self, what: str, *kinds: str) -> None:
         async def lack() -> str:
