@@ -66,6 +66,7 @@ _RESTIC = _fetched("restic", "restic/bin/restic")
 _RUNSC = _fetched("runsc", "runsc")
 _CONTAINERD = _built("containerd", "containerd", "containerd-shim-runc-v2")
 _GETH = _built("geth", "geth")
+_COMETBFT = _built("cometbft", "cometbft")
 
 
 def _several(processes: int | str, how: str = "worksteal") -> tuple[str, ...]:
@@ -122,6 +123,7 @@ REST = (
     *INTEGRATION,
     Part(name="kubernetes", tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"), tools=(_KUBERNETES,)),
     _integration("geth", _GETH, workers=_several(2, "loadfile")),
+    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT)),
     Part(
         name="containerd",
         tests=("tests/integration/runtime", "-m", "short"),
