@@ -19,7 +19,7 @@ from veil.members_chain.rules import allowance
 from veil.members_chain.rules.blocks import BlockProposal, EvmBlock, Grant, next_time_s, objection, proposal_in
 from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.rules.membership import TAKES_BLOCKS, ChainMembership
-from veil.members_chain.rules.removals import SignedRemoval, signatures_needed
+from veil.members_chain.rules.removals import ChainParty, SignedRemoval, signatures_needed
 from veil.types import Clock
 
 log = logging.getLogger(__name__)
@@ -49,6 +49,8 @@ class ChainApplication:
         self._decided = 0
         """The number of the last block that CometBFT has delivered."""
         self._not_new: set[bytes] = set()
+        self._parties: tuple[int, list[ChainParty]] = (-1, [])
+        """The organisations at one block: a member can send any number of removals that have to be checked."""
 
     @property
     def membership(self) -> ChainMembership:
@@ -170,5 +172,7 @@ class ChainApplication:
     async def _is_due(self, removal: SignedRemoval) -> bool:
         if removal.genesis != self._genesis.digest or removal.restart or not {*removal.lost} < {*self.membership.validators}:
             return False
-        parties = await self._registry.parties()
+        read_at, parties = self._parties
+        if read_at != self.head.number:
+            _, parties = self._parties = self.head.number, await self._registry.parties()
         return len(removal.signatures) <= len(parties) and len(removal.signed_by(parties)) >= signatures_needed(parties)

@@ -14,49 +14,65 @@ from veil.members_chain.programs.comet import CometPeer, VotingState, VotingStep
 from veil.members_chain.programs.comet_setup import comet_id
 from veil.members_chain.rules.membership import quorum
 
+NOTHING = VotingStep(0, 0, 0)
+
 LEVEL_S = 2.0
 """How long the others get to send the votes that they hold."""
 
+FRESH_HEIGHTS = 3
+"""A busy chain rests at no height. Once it has made so many in step with this machine, the key has not signed the next."""
+
 PATIENCE_S = 15.0
-"""How long the machine waits for more validators than a block needs, and for the blocks of a peer that claims to be ahead."""
+"""How long the machine waits for more validators than a block needs, and the only validator for newer blocks than its own."""
 
 
 class ListeningPeriod:
-    """Decides when the validator with ``key`` has heard enough. It ``is_alone`` if it knows of no other machine."""
+    """Decides when the validator with ``key`` has heard enough.
 
-    def __init__(self, key: bytes, now_s: float, *, is_alone: bool) -> None:
+    ``signed`` is the step in its file. It ``is_alone`` if it knows of no other machine.
+    """
+
+    def __init__(self, key: bytes, signed: VotingStep, now_s: float, *, is_alone: bool) -> None:
         self._key = key
+        self._signed = signed
         self._is_alone = is_alone
         self._began_s = self._moved_s = self._unsure_s = now_s
-        self._height = 0
+        self._place = (0, NOTHING)
+        self._unsure_height: int | None = None
 
-    def last_step(self, state: VotingState, peers: Sequence[CometPeer], stored: int, now_s: float) -> VotingStep | None:
-        """Returns the last step that the key may have signed, or None while that is not known.
-
-        ``stored`` grows with the blocks that the machine has.
-        """
-        if stored != self._height:
-            self._height, self._moved_s = stored, now_s
+    def last_step(self, state: VotingState, peers: Sequence[CometPeer], blocks: int, now_s: float) -> VotingStep | None:
+        """Returns the last step that the key may have signed, or None while that is not known. The machine has ``blocks``."""
         if self._is_alone and state.validators == (self._key,):
-            return VotingStep(0, 0, 0)
-        others = {comet_id(key) for key in state.validators if key != self._key}
-        at = [(peer.validator, state.peers_at.get(peer.id, VotingStep(0, 0))) for peer in peers]
-        # On a busy chain some peer is always a moment before or behind this machine.
-        near = {validator for validator, step in at if step.height and abs(step.height - state.at.height) <= 1}
-        is_patient = now_s - self._began_s < PATIENCE_S
-        needed = len(others) if is_patient else min(len(others), max(1, quorum(len(state.validators)) - 1))
-        if len(near & others) < needed or (not near and (is_patient or (peers and now_s - self._moved_s < PATIENCE_S))):
+            return self._signed
+        if (blocks, state.at) != self._place:
+            self._place, self._moved_s = (blocks, state.at), now_s
+        at = [(peer.validator, state.peers_at.get(peer.id, NOTHING)) for peer in peers]
+        near = [(validator, step) for validator, step in at if step.height and abs(step.height - state.at.height) <= 1]
+        if self._unsure_height is None or not self._suffice({one for one, _ in near}, state, now_s):
+            self._unsure_height = state.at.height
+        if not self._suffice({one for one, step in near if step <= state.at}, state, now_s):
             self._unsure_s = now_s
-        ahead = {validator for validator, step in at if step > state.at}
-        if now_s - self._unsure_s < LEVEL_S or len((near - ahead) & others) < needed:
             return None
-        return max(state.at, state.votes.get(self._key, state.at))
+        has_rested = now_s - max(self._unsure_s, self._moved_s) >= LEVEL_S
+        if state.at.height + 1 < self._signed.height or not (
+            has_rested or state.at.height >= self._unsure_height + FRESH_HEIGHTS
+        ):
+            return None
+        return max(state.at, state.votes.get(self._key, NOTHING))
+
+    def _suffice(self, heard: set[str], state: VotingState, now_s: float) -> bool:
+        others = {comet_id(key) for key in state.validators if key != self._key}
+        if not others:
+            return bool(heard) or now_s - self._moved_s >= PATIENCE_S
+        needed = len(others) if now_s - self._began_s < PATIENCE_S else max(1, quorum(len(state.validators)) - 1)
+        return len(heard & others) >= needed
 
 
-def move_up(path: Path, step: VotingStep) -> None:
-    """Makes CometBFT's file say that the key has signed ``step``, unless it says so much already. Raises OSError."""
+def move_up(path: Path, step: VotingStep = NOTHING) -> VotingStep:
+    """Makes CometBFT's file say that the key has signed at least ``step``, and returns what it says. Raises OSError."""
     if path.exists():
-        stored = json.loads(path.read_bytes())
-        if VotingStep(*(int(stored[name]) for name in VotingStep._fields)) >= step:
-            return
+        fields = json.loads(path.read_bytes())
+        if (stored := VotingStep(*(int(fields[name]) for name in VotingStep._fields))) >= step:
+            return stored
     replace_file(path, json.dumps(step._asdict() | {"height": str(step.height)}).encode())
+    return step

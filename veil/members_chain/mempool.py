@@ -10,6 +10,7 @@ from contextlib import suppress
 from eth_hash.backends.pysha3 import keccak256 as keccak
 
 from veil.chain.endpoints.rpc import RpcRefused
+from veil.errors import ChainUnavailable
 from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
 from veil.members_chain.rules.blocks import EvmBlock
@@ -55,13 +56,16 @@ class TransactionCarrier:
 
     async def spread_waiting(self) -> None:
         while True:
-            for by_nonce in (await self._geth.call("txpool_content"))["pending"].values():
+            waiting = (await self._geth.call("txpool_content"))["pending"] if await self._geth.has_work() else {}
+            for by_nonce in waiting.values():
                 for nonce in sorted(by_nonce, key=int):
                     await self._spread(from_hex(by_nonce[nonce]["hash"]))
             await asyncio.sleep(SWEEP_S)
 
     async def _spread(self, digest: bytes) -> None:
         if digest not in self._blocks_left:
-            with suppress(RpcRefused):  # the mempool is full, or geth has dropped it: the next sweep sees what is left
+            with suppress(
+                ChainUnavailable
+            ):  # the mempool is full or busy, or geth has dropped it: the next sweep sees what is left
                 if raw := from_hex(await self._geth.call("eth_getRawTransactionByHash", to_hex(digest)) or "0x"):
                     await self._comet.broadcast(raw)

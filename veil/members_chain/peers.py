@@ -4,12 +4,13 @@ CometBFT learns addresses from its peers, but dials one that failed ever more se
 the service remembers each member that it has met, and has it dialled every few seconds.
 """
 
+import asyncio
 import random
 import re
 from collections.abc import Set
 from contextlib import suppress
 
-from veil.chain.endpoints.rpc import RpcRefused
+from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.comet_setup import HOST_AND_PORT
@@ -27,7 +28,10 @@ async def connect(files: ChainFiles, comet: CometClient, members: Set[str] | Non
         files.write_peers(known)
     missing = [f"{peer}@{address}" for peer, address in known.items() if peer not in connected]
     random.shuffle(missing)
-    for peer in missing[: max(0, CONNECTIONS_WANTED - len(connected))]:
-        with suppress(RpcRefused):  # one member's bad address must not keep the others from being dialled
-            await comet.call("dial_peers", peers=[peer], persistent=False, unconditional=False, private=False)
+    await asyncio.gather(*(_dial(comet, peer) for peer in missing[: max(0, CONNECTIONS_WANTED - len(connected))]))
     return set() if members is None else connected.keys() - members
+
+
+async def _dial(comet: CometClient, peer: str) -> None:
+    with suppress(ChainUnavailable):  # a member's name may be bad, or take longer to resolve than CometBFT waits
+        await comet.call("dial_peers", peers=[peer], persistent=False, unconditional=False, private=False)

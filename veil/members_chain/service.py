@@ -5,13 +5,13 @@ import fcntl
 import logging
 import shutil
 from collections.abc import AsyncIterator, Coroutine
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
-from veil.errors import Conflict, StorageUnavailable, VeilError
+from veil.errors import ChainUnavailable, Conflict, StorageUnavailable, VeilError
 from veil.identity import Identity
 from veil.loops import RETRY_MAX_S, Backoff
 from veil.members_chain import peers
@@ -21,9 +21,9 @@ from veil.members_chain.last_signed import ListeningPeriod, move_up
 from veil.members_chain.mempool import TransactionCarrier
 from veil.members_chain.programs import abci, comet_setup, geth_setup
 from veil.members_chain.programs.children import running, until_it_answers
-from veil.members_chain.programs.comet import CometClient, VotingStep
+from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.comet_setup import BlockPace
-from veil.members_chain.programs.geth import GethClient
+from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.programs.install import PINNED, program
 from veil.members_chain.registry import RegistryReader, selector
 from veil.members_chain.status import STOPPED_S
@@ -97,7 +97,7 @@ class ChainService:
         carrier = TransactionCarrier(self._geth, self._comet)
         application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
         arguments = comet_setup.configure(self._files, self._genesis, self._pace, signs=signs)
-        move_up(self._files.last_signed(self._genesis), VotingStep(0, 0, 0))
+        move_up(self._files.last_signed(self._genesis))
         async with abci.serving(self._files.abci_socket, application), running("cometbft", arguments, self._files.root) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             if not self._is_serving:  # only now has geth all blocks again that it had before a crash
@@ -110,15 +110,16 @@ class ChainService:
                 task.cancel()
 
     async def _listen(self) -> None:
+        path, step = self._files.last_signed(self._genesis), None
         async with self._consensus(signs=False) as application:
             is_alone = not self._files.read_peers() and {*application.membership.peers} <= {self._peer}
-            period = ListeningPeriod(self._files.validator().peer_id, self._clock.monotonic_s(), is_alone=is_alone)
-            while True:
-                state, connected = await self._comet.voting(), await self._comet.peers()
-                if step := period.last_step(state, connected, application.head.number, self._clock.monotonic_s()):
-                    break
+            period = ListeningPeriod(self._files.validator().peer_id, move_up(path), self._clock.monotonic_s(), is_alone=is_alone)
+            while step is None:
                 await asyncio.sleep(LISTEN_S)
-        move_up(self._files.last_signed(self._genesis), step)
+                with suppress(ChainUnavailable):  # CometBFT does not say this while it applies a block
+                    state, connected = await self._comet.voting(), await self._comet.peers()
+                    step = period.last_step(state, connected, application.head.number, self._clock.monotonic_s())
+        move_up(path, step)
 
     async def _watch(self, application: ChainApplication) -> None:
         while True:
@@ -147,9 +148,12 @@ class ChainService:
                 looked_at, named = application.head.state_root, await registry.membership()
                 if named and key not in named.validators and await registry.result(call, self._signer.address) is not None:
                     await self._send(call)
+                    looked_at = b""
             await asyncio.sleep(self._pace.busy_s)
 
     async def _send(self, call: bytes) -> None:
+        if not (await self._geth.account(from_hex(self._signer.address))).gwei:
+            return  # the next block brings its allowance
         registry = Address(self._genesis.registry)
         endpoints = Endpoints([self._address.rpc_url], registry)
         sender = Sender(endpoints, self._signer)
@@ -158,6 +162,7 @@ class ChainService:
             log.info("the registry names this machine as a validator")
         except VeilError as error:
             log.warning("this machine could not become a validator, and will try again: %s", error.message)
+            await asyncio.sleep(RETRY_MAX_S)
         finally:
             await sender.close()
             await endpoints.close()

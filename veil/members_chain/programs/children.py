@@ -22,7 +22,10 @@ LINE_MAX = 500
 _GAVE_UP = "CONSENSUS FAILURE"
 """CometBFT says this when it cannot write, and then stays alive without making blocks."""
 
-_ORDINARY = re.compile(r"Error dialing peer|Stopping peer for error|already stopped|Error serving server|Stopped accept routine")
+_ORDINARY = re.compile(
+    r"Error dialing peer|Stopping peer for error|already stopped|Error serving server|Stopped accept routine"
+    "|already committed block|no SignBytes found"
+)
 """CometBFT reports these as errors whenever a member is away or restarts."""
 
 

@@ -80,11 +80,15 @@ class GethClient:
         nonce = await self.call("eth_getTransactionCount", to_hex(account), "latest")
         return AccountState(int(wei, 16) // 10**9, int(nonce, 16))
 
+    async def has_work(self) -> bool:
+        """True if a transaction is ready for a block."""
+        return int((await self.call("txpool_status"))["pending"], 16) > 0
+
     async def build(self, parent: EvmBlock, time_s: int, grants: Sequence[Grant]) -> EvmBlock:
         """Returns a new block with the transactions of geth's pool."""
         wanted = {"timestamp": hex(time_s), "suggestedFeeRecipient": to_hex(BURNT), "withdrawals": _withdrawals(grants)}
         for wait_s in BUILD_WAITS_S:
-            has_work = (await self.call("txpool_status"))["pending"] != "0x0"
+            has_work = await self.has_work()
             begun = await self._choose(parent, wanted | {"prevRandao": to_hex(os.urandom(32))})
             await asyncio.sleep(wait_s)
             block = _block((await self.call("engine_getPayloadV2", begun))["executionPayload"])

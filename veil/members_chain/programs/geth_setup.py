@@ -37,7 +37,7 @@ def _first_block(genesis: Genesis) -> dict[str, Any]:
 
 async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     """Makes geth's database unless it is there. Raises ChainUnavailable, OSError."""
-    first, done = files.geth / "genesis.json", files.geth / "initialised"
+    first, done = files.geth / "genesis.json", files.geth / "config.toml"
     if done.exists():
         return
     shutil.rmtree(files.geth, ignore_errors=True)
@@ -46,13 +46,13 @@ async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     _, said = await subprocesses.finish(process, deadline_s=INIT_DEADLINE_S)
     if process.returncode:
         raise ChainUnavailable(f"geth cannot make its database: {said.decode(errors='replace')[-500:]}")
-    replace_file(done, b"")
+    replace_file(done, b'[Node.P2P]\nListenAddr = ""\nNoDial = true\n')  # no option closes its port for peers
 
 
 def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
     return [
         *(f"--datadir={files.geth}", f"--networkid={genesis.chain_id}", "--syncmode=full", "--verbosity=1"),
-        *("--nodiscover", "--maxpeers=0", "--nat=none", "--port=0", "--netrestrict=127.0.0.1/32"),
+        *("--nodiscover", "--maxpeers=0", "--nat=none", f"--config={files.geth / 'config.toml'}"),
         *(f"--ipcpath=/proc/self/cwd/{files.geth_socket.name}", "--authrpc.addr=127.0.0.1", "--authrpc.port=0"),
         # Without a write buffer, a crash loses the state of 128 blocks at most.
         *("--cache=64", "--cache.gc=0", "--history.state=1024", "--datadir.minfreedisk=0"),
@@ -61,4 +61,5 @@ def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
         *(f"--miner.gaslimit={GAS_LIMIT}", f"--miner.gasprice={TIP_WEI}", "--miner.recommit=500ms"),
         # A member's high tips must not raise the tip that geth suggests to the others.
         *(f"--gpo.maxprice={TIP_WEI}", f"--txpool.pricelimit={TIP_WEI}", "--txpool.nolocals"),
+        *("--txpool.globalslots=1024", "--txpool.globalqueue=256"),
     ]

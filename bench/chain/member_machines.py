@@ -1,0 +1,196 @@
+"""Founds a members' chain whose machines each run `veil chain run`: on loopback, or each in a network namespace."""
+
+import asyncio
+import os
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager, closing, nullcontext, suppress
+from pathlib import Path
+
+import psutil
+
+from bench.mesh.wires import Wire
+from veil.chain.client import RegistryChain
+from veil.chain.devchain import free_port
+from veil.chain.organisations.council import Council
+from veil.chain.organisations.founding import FoundedRegistry, Founder, found_registry, registry_address
+from veil.chain.organisations.requests import JoinKind, JoinTerms, sign_request
+from veil.chain.transactions.signer import LocalSigner
+from veil.errors import ChainUnavailable
+from veil.identity import Identity
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.founding import make_genesis, prepare
+from veil.members_chain.programs.geth import GethClient
+from veil.members_chain.programs.install import FOLDERS, PINNED
+from veil.members_chain.rules.genesis import Genesis
+from veil.members_chain.status import ChainStatus, chain_status
+from veil.types import Generation
+from veil.wire.objects import KINDS, object_id
+
+PROGRAMS = os.environ.get(FOLDERS) or os.pathsep.join(str(Path(__file__).parents[2] / ".setup" / name / "bin") for name in PINNED)
+PATIENCE_S = 180.0
+NAMESPACE, WORKLOAD = KINDS["Namespace"], KINDS["Workload"]
+
+
+class MemberMachine:
+    """Has a directory with keys. This process reaches its RPC endpoint at ``url``."""
+
+    chain: RegistryChain
+    council: Council
+    process: "subprocess.Popen[bytes] | None" = None
+
+    def __init__(self, directory: Path, wire: Wire | None) -> None:
+        self.name, self.directory, self.wire = directory.name, directory, wire
+        self.host, self.port, self.rpc_port = wire.address if wire else "127.0.0.1", free_port(), free_port()
+        self.url = f"http://127.0.0.1:{self.rpc_port}"
+        self.identity, self.signer = Identity.generate(), LocalSigner.generate()
+        self.files, self.log = ChainFiles(directory), directory.with_suffix(".log")
+        self.geth = GethClient(self.files.geth_socket)
+        directory.mkdir(exist_ok=True)
+        self.identity.save(directory / "peer.key")
+        self.signer.save(directory / "operator.key")
+
+    def begin(self, genesis: Genesis, *known: "MemberMachine") -> None:
+        peers = [(one.identity.peer_id, f"{one.host}:{one.port}") for one in known]
+        prepare(self.directory, genesis, self.host, peers, port=self.port, rpc_port=self.rpc_port)
+        self.start()
+
+    def start(self) -> None:
+        command = [sys.executable, "-m", "veil", "chain", "run", "--dir", str(self.directory)]
+        with self.log.open("ab") as log, self._inside():
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | {FOLDERS: PROGRAMS})
+
+    def processes(self) -> list[psutil.Process]:
+        """Returns the service and its two programs."""
+        if self.process is None or self.process.poll() is not None:
+            return []
+        service = psutil.Process(self.process.pid)
+        return [service, *service.children()]
+
+    def kill(self) -> None:
+        """Kills the service, which its programs do not outlive."""
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    async def stop(self) -> None:
+        assert self.process is not None
+        self.process.terminate()
+        assert await asyncio.to_thread(self.process.wait, PATIENCE_S) == 0, self.log.read_text()
+
+    async def until(self, holds: Callable[[ChainStatus], object]) -> None:
+        async def ask() -> object:
+            return holds(await chain_status(self.directory))
+
+        await self.eventually(ask)
+
+    async def eventually(self, ask: Callable[[], Awaitable[object]]) -> None:
+        until_s = time.monotonic() + PATIENCE_S
+        while time.monotonic() < until_s and self.process and self.process.poll() is None:
+            with suppress(ChainUnavailable):
+                if await ask():
+                    return
+            await asyncio.sleep(0.5)
+        raise AssertionError(f"{self.name} did not get there:\n{self.log.read_text()[-3000:]}")
+
+    async def has_gas(self) -> bool:
+        return (await self.geth.account(bytes.fromhex(self.signer.address[2:]))).gwei > 0
+
+    async def make_namespace(self) -> None:
+        await self.chain.apply_object(NAMESPACE, object_id(self.name, ""), Generation(0), b"space")
+
+    async def write(self, name: str, envelope: bytes = b"object") -> None:
+        await self.chain.apply_object(WORKLOAD, object_id(self.name, name), Generation(0), envelope)
+
+    async def forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Joins a connection of this process to the endpoint in the machine's namespace."""
+        with self._inside():
+            inner = socket.socket()
+        if inner.connect_ex(("127.0.0.1", self.rpc_port)):
+            inner.close()
+            writer.close()
+            return
+        answers, questions = await asyncio.open_connection(sock=inner)
+        await asyncio.gather(_copy(reader, questions), _copy(answers, writer))
+
+    def _inside(self) -> AbstractContextManager[None]:
+        return self.wire.inside() if self.wire else nullcontext()
+
+
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with closing(writer), suppress(OSError):
+        while data := await reader.read(1 << 16):
+            writer.write(data)
+
+
+class MemberMachines:
+    """Makes machines below ``folder``, and lets them found and join."""
+
+    deployment: FoundedRegistry
+
+    def __init__(self, folder: Path, stack: AsyncExitStack) -> None:
+        self._folder = folder
+        self._stack = stack
+
+    async def add(self, name: str, wire: Wire | None = None) -> MemberMachine:
+        machine = MemberMachine(self._folder / name, wire)
+        self._stack.callback(machine.kill)
+        if wire:
+            self._stack.callback((await asyncio.start_server(machine.forward, "127.0.0.1", machine.rpc_port)).close)
+        return machine
+
+    async def found(self, first: MemberMachine, *waiting: MemberMachine) -> None:
+        """Starts all machines. Those that are ``waiting`` know only the first, and are no members yet."""
+        deployer = LocalSigner.generate()
+        genesis = make_genesis(first.directory, "test", registry_address(deployer.address), [deployer.address])
+        first.begin(genesis)
+        await first.until(lambda status: status.height)
+        for machine in waiting:
+            machine.begin(genesis, first)
+        founder = Founder(name=first.name, identity=first.identity, account=first.signer.address)
+        self.deployment = await found_registry([first.url], deployer, founder)
+        await self._connect(first)
+
+    async def admit(self, machine: MemberMachine, *approvers: MemberMachine, kind: JoinKind = JoinKind.ORGANISATION) -> None:
+        ticket, inviter = LocalSigner.generate(), approvers[0]
+        terms = JoinTerms(chain_id=inviter.chain.chain_id, registry=self.deployment.registry, kind=kind, name=machine.name)
+        request = await sign_request(terms, ticket=ticket, identity=machine.identity, account=machine.signer, host=machine.host)
+        await inviter.council.invite(machine.name, kind, ticket.address, int(time.time()) + 3600)
+        await inviter.council.relay(request)
+        for approver in approvers:
+            await level(inviter, approver)
+            await approver.council.approve(ticket.address, request.digest(terms))
+        await self._connect(machine)
+
+    async def _connect(self, machine: MemberMachine) -> None:
+        await machine.eventually(machine.has_gas)
+        machine.chain = RegistryChain(machine.url, self.deployment.registry, machine.signer, deploy_block=self.deployment.block)
+        self._stack.push_async_callback(machine.chain.close)
+        await machine.chain.start()
+        machine.council = Council(machine.chain, self.deployment.council)
+
+    async def four(self, machines: list[MemberMachine]) -> None:
+        """Makes validators of three organisations and, last in the list, a witness."""
+        first, second, third, witness = machines
+        await self.found(*machines)
+        await asyncio.gather(first.make_namespace(), self.admit(witness, first, kind=JoinKind.WITNESS))
+        await self.admit(second, first)
+        await self.admit(third, first, second)
+        await first.until(lambda status: len(status.validators) == 4)
+
+
+async def level(first: MemberMachine, *others: MemberMachine) -> None:
+    """Waits until the others have the newest block of the first. Its hash covers all blocks before it."""
+    head = await first.geth.block()
+    for other in others:
+        await other.until(lambda status: status.height >= head.number)
+        assert await other.geth.block(head.number) == head, f"{other.name} has forked from {first.name}"
+
+
+@asynccontextmanager
+async def member_machines(folder: Path) -> AsyncIterator[MemberMachines]:
+    async with AsyncExitStack() as stack:
+        yield MemberMachines(folder, stack)

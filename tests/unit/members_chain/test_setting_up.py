@@ -1,0 +1,67 @@
+"""Founding can be repeated, and only the pinned sources are built."""
+
+import json
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from veil.errors import ConfigInvalid, Conflict, DigestMismatch, WireInvalid
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.founding import make_genesis, prepare
+from veil.members_chain.programs import install
+from veil.members_chain.programs.comet_setup import drop_old_logs
+from veil.members_chain.rules.genesis import Genesis
+
+REGISTRY = "0x" + "11" * 20
+
+
+def test_a_directory_keeps_its_chain_and_its_peers(tmp_path: Path) -> None:
+    genesis = make_genesis(tmp_path, "ours", REGISTRY, [REGISTRY])
+    assert make_genesis(tmp_path, "ours", REGISTRY, [REGISTRY]) == Genesis.from_bytes(genesis.to_bytes())
+    for host in ("a.example", "2001:db8::1", "192.0.2.1:5"):
+        assert prepare(tmp_path, genesis, host, [(host.encode(), host)]) == "http://127.0.0.1:4005"
+    assert list(ChainFiles(tmp_path).read_peers().values()) == ["a.example:4003", "[2001:db8::1]:4003", "192.0.2.1:5"]
+    with pytest.raises(Conflict):
+        make_genesis(tmp_path, "theirs", REGISTRY, [])
+    with pytest.raises(Conflict):
+        prepare(tmp_path, replace(genesis, chain_id=1), "a.example")
+    with pytest.raises(ConfigInvalid):
+        prepare(tmp_path, genesis, "a\nb")
+    with pytest.raises(WireInvalid):
+        Genesis.from_bytes(genesis.to_bytes()[:-1])
+
+
+def test_the_newest_files_of_the_write_ahead_log_stay(tmp_path: Path) -> None:
+    files, genesis = ChainFiles(tmp_path), make_genesis(tmp_path, "ours", REGISTRY, [])
+    (folder := files.consensus(genesis) / "data" / "cs.wal").mkdir(parents=True)
+    for name in ("wal", "wal.998", "wal.999", "wal.1000"):
+        (folder / name).touch()
+    drop_old_logs(files, genesis)
+    assert {one.name for one in folder.iterdir()} == {"wal", "wal.999", "wal.1000"}
+
+
+def test_a_module_with_another_checksum_is_not_built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def go(folder: str, *arguments: str) -> str:
+        if arguments[0] == "build":
+            Path(arguments[-2]).touch()
+        return json.dumps({"Dir": folder, "Sum": install.PINNED["geth"].checksum})
+
+    monkeypatch.setattr(install, "_go", go)
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv(install.FOLDERS, raising=False)
+    with pytest.raises(ConfigInvalid, match="Go is not installed"):
+        install.install_programs()
+    (tmp_path / "go").touch(0o700)
+    with pytest.raises(DigestMismatch, match="cometbft"):
+        install.install_programs()
+    assert install.missing_programs() == ["cometbft"]
+
+
+def test_the_tests_run_the_programs_that_operators_install() -> None:
+    rules = (Path(__file__).parents[3] / "packaging" / "tools.mk").read_text()
+    assert all(f"{module.path}/cmd/{name}@{module.version}\n" in rules for name, module in install.PINNED.items())
+    assert tuple(shlex.split(rules.rpartition("go install ")[2].partition("$")[0])) == install.BUILD_FLAGS
