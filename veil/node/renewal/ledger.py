@@ -12,6 +12,7 @@ from veil.durable import replace_file
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.types import Clock
 from veil.wire.codec import decode, encode
+from veil.wire.dealers import TWIN_RUNS
 from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan, RenewalRecord, StandingConsent
 from veil.wire.policy import DAY_S
 
@@ -46,7 +47,7 @@ class RenewalLedger:
         if self._record.nonce == consent.nonce:
             return False
         begun = replace(self.begun, starts=0) if self.begun and not self.begun.stopped else None
-        self._save(RenewalRecord(nonce=consent.nonce, begun=begun))
+        self._save(RenewalRecord(nonce=consent.nonce, begun=begun, unfinished=self._record.unfinished if begun else ()))
         return True
 
     def allows(self, plan: RenewalPlan, *, is_worn: bool) -> bool:
@@ -58,7 +59,17 @@ class RenewalLedger:
         self._save(replace(self._record, unusual=unusual, followed=begun.plan.follows, begun_at=now, begun=begun))
 
     def update(self, begun: BegunRenewal | None) -> None:
-        self._save(replace(self._record, begun=begun))
+        self._save(replace(self._record, begun=begun, unfinished=() if begun and begun.made else self._record.unfinished))
+
+    def unfinished(self, plan: RenewalPlan) -> tuple[RenewalPlan, ...]:
+        """Returns the ceremonies under the same active epoch in which a cheat may have had its chance."""
+        return tuple(one for one in self._record.unfinished if one.follows == plan.follows)
+
+    def note_report(self, plan: RenewalPlan) -> None:
+        """Records that the dealers can begin. A cheat can hide from this member that they do."""
+        earlier = self.unfinished(plan)
+        if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(one.dealers != plan.dealers for one in earlier):
+            self._save(replace(self._record, unfinished=(*earlier, plan)))
 
     def _unusual_with(self, plan: RenewalPlan, is_worn: bool) -> int:
         last = self._record

@@ -16,7 +16,7 @@ from veil.placement.promises import OrganisationOf
 from veil.store.rows import NodeRow
 from veil.types import Address, PeerId
 from veil.wire.codec import digest
-from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, allows_twins, dealers_of
+from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, TwinKeyEpoch, allows_twins, dealers_of
 from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.key_renewal import RenewalPlan
 
@@ -82,6 +82,7 @@ def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> Renew
         )
     choosing = [circuit for circuit in active.circuits if circuit.shape == "choose"]
     dealers, runs = _dealers(facts, seats), max(RUNS_DEFAULT, active.runs if isinstance(active, JointKeyEpoch) else 0)
+    _check_dealers(active, seats, dealers)
     return RenewalPlan(
         version=__version__,
         follows=digest(active),
@@ -96,6 +97,16 @@ def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> Renew
         candidates=tuple(sorted({circuit.candidates for circuit in choosing})),
         sizes=ENCODING.resized(facts.encoding.resources, facts.encoding.reference).to_json(),
     )
+
+
+def _check_dealers(active: KeyEpoch, seats: CommitteeSeats, dealers: tuple[PeerId, ...]) -> None:
+    """Raises NoPlan for a weaker ceremony than the last: a member can move its node into another member's organisation."""
+    keeps_twins = isinstance(active, TwinKeyEpoch) and allows_twins(seats.committee, *seats)
+    if len(dealers) < (len(seats.committee) if keeps_twins else min(len(dealers_of(active)), seats.threshold)):
+        raise NoPlan(
+            f"the next epoch would have fewer dealers than epoch {active.epoch}, because the registry counts members as one "
+            "organisation: find out which node has changed its account, or hold a ceremony"
+        )
 
 
 def _dealers(facts: PlanFacts, seats: CommitteeSeats) -> tuple[PeerId, ...]:

@@ -53,6 +53,7 @@ class OwnSeat:
             return verdicts.stopped(refusal)
         if lack := statuses.absence(plan.committee) or older_nodes(self._member):
             return verdicts.waits(lack)
+        self.ledger.note_report(plan)
         if plan not in self._reported:
             found, number = await self._machine.probe(plan.parameters), Epoch(plan.epoch)
             sealing = (number, SealingKeys(self._directory).make(number))
@@ -116,6 +117,12 @@ class OwnSeat:
                 return (
                     f"{name_in(projection, peer)} has cheated or stopped in an earlier ceremony, and another node of its "
                     f"organisation would deal. The record is in {self._directory / STATE}"
+                )
+        for earlier in self.ledger.unfinished(plan):
+            if lost := ", ".join(name_in(projection, peer) for peer in earlier.dealers if peer not in plan.dealers):
+                return (
+                    f"an unfinished ceremony has lost {lost}, and a new one could give a cheat another chance. Only dealers have "
+                    "the evidence: ask their operators how it ended"
                 )
         if not self.ledger.allows(plan, is_worn=is_worn):
             return f"this node has begun {UNUSUAL_MAX} unusual ceremonies in a row"

@@ -83,3 +83,5 @@ class RenewalRecord(Message, frozen=True, tag="veil/renewal-record.1"):
     begun_at: UInt = 0
     """When that was, in Unix time."""
     begun: BegunRenewal | None = None
+    unfinished: tuple[RenewalPlan, ...] = ()
+    """The ceremonies with runs for which it has given its report since it last saw keys made; one for each set of dealers."""

@@ -124,3 +124,26 @@ async def test_a_stop_after_the_pick_never_brings_a_new_pick(cluster: RenewingCl
         await cluster.run(60)
         assert a.starts == 1
     assert a.ceremonies == 1
+
+
+@pytest.mark.parametrize("trick", ["none", "hides its report", "another plan between"])
+async def test_removing_the_dealers_that_have_the_evidence_gives_a_cheat_no_chance(cluster: RenewingCluster, trick: str) -> None:
+    a, b, c, d, e = await cluster.found("abcde", 3)
+    a.twist, a.confesses = wrong_in(None, "part"), False
+    if trick == "hides its report":
+        a.lies = lambda asker, status: replace(status, report="") if asker in peers("de") else status
+    cluster.spend()
+    await cluster.until(lambda: b.shows("RenewalStopped", "node-a cheated") and c.shows("RenewalStopped"))
+    if trick == "another plan between":
+        await cluster.publish(replace(cluster.epochs[1], epoch=2))
+        cluster.retire(2)
+        await cluster.run(30)
+    await cluster.join("f", "b")
+    for name in "bc":
+        await cluster.remove(name)
+    await d.stop()
+    await d.start()
+    await cluster.run(40)
+    assert all(node.shows("RenewalStopped", "node-b, node-c", "chance") and not node.starts for node in (d, e))
+    d.consents.give_standing()
+    await cluster.until(lambda: not d.shows("RenewalStopped"))

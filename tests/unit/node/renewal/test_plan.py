@@ -14,7 +14,7 @@ from veil.ceremony.keyplan import read_plan
 from veil.ceremony.unattended.lines import key_plan
 from veil.manifest.bundled import look_up_plan
 from veil.node.renewal.plan import CommitteeSeats, NoPlan, PlanFacts, next_plan
-from veil.wire.dealers import TWIN_RUNS, TWINS_TO_DECRYPT, JointKeyEpoch
+from veil.wire.dealers import TWIN_RUNS, TWINS_TO_DECRYPT, JointKeyEpoch, TwinKeyEpoch
 from veil.wire.nodes import CircuitInfo
 
 
@@ -89,3 +89,12 @@ def test_a_renewed_epoch_has_what_the_same_plan_file_gives_today(name: str, is_o
     active = replace(facts.active, circuits=tuple(named), parameters=then.parameters)
     renewed = key_plan(next_plan(facts._replace(active=active, encoding=then.encoding)))
     assert (renewed.circuits, renewed.encoding, renewed.parameters) == (today.circuits, today.encoding, today.parameters)
+
+
+@pytest.mark.parametrize("owners", ["BB", "BBC"])
+def test_a_member_that_moves_into_another_organisation_gets_no_weaker_ceremony(owners: str) -> None:
+    facts = facts_of(owners, len(owners), 2)
+    signed = asdict(facts.active) | {"dealers": facts.active.committee, "signatures": ()}
+    active = TwinKeyEpoch(**signed) if len(owners) == 3 else JointKeyEpoch(**signed, runs=16, kept=0, block=0, block_hash=b"")
+    with pytest.raises(NoPlan, match="fewer dealers"):
+        next_plan(facts._replace(active=active))
