@@ -19,15 +19,15 @@ _LIMIT = re.compile(r"    uint\d+ public constant (\w+) = ([\w ]+);")
 
 INTRODUCTION = """# The registry's contract
 
-The registry is one proxy (ERC-1967, UUPS) in front of three contracts, VeilRegistry, VeilRegistryExtension and VeilRegistryStakes,
-because a contract's code is limited to 24,576 bytes. Callers see one address with all functions.
+The registry is one proxy (ERC-1967, UUPS) in front of four contracts, VeilRegistry, VeilRegistryExtension, VeilRegistryStakes and
+VeilRegistryOrganisations, because a contract's code is limited to 24,576 bytes. Callers see one address with all functions.
 `make contracts` writes this page from the sources.
 
 - Every event of the registry has four topics: its signature, `rv`, and two more. `head()` is a hash chain over all of them
   (`contracts/src/HeadChain.sol` has the formula). OpenZeppelin's own events (roles, pause, upgrades) are outside that chain, so the
   registry repeats them as `RoleChanged`, `RoleAdminSet`, `PauseChanged` and `CodeChanged`.
-- While the registry is paused, every function that changes something reverts with `EnforcedPause`, except those for roles, pause
-  and upgrades. Reading still works. A guardian's pause also allows leaving, disputes, slashing and withdrawals.
+- While the registry is paused, every function that changes something reverts with `EnforcedPause`, except those for roles, pause,
+  upgrades and validators. Reading still works. A guardian's pause also allows leaving, disputes, slashing and withdrawals.
 - Amounts are in wei, periods and dates in seconds. A `peerID` is a raw Ed25519 public key, a `namespace` the upper 16 bytes of its
   objects' ids.
 - What each operation costs: [gas.md](gas.md).
@@ -36,12 +36,13 @@ because a contract's code is limited to 24,576 bytes. Callers see one address wi
 
 def page() -> str:
     """The whole page."""
-    registry, channel = _artifact("VeilRegistry"), _artifact("VeilChannel")
+    registry = _artifact("VeilRegistry")
     abi = registry["abi"]
     source = "".join(file.read_text() for file in sorted(SOURCES.glob("*.sol")))
-    errors = [item for item in abi + [item for item in channel["abi"] if item not in abi] if item["type"] == "error"]
+    items = [*_artifact("VeilCouncil")["abi"], *_artifact("VeilChannel")["abi"], *abi]
+    errors = list({_signature(item): item for item in items if item["type"] == "error"}.values())
     parts = [INTRODUCTION, _roles(source), _functions(registry, source), _events(abi), _errors(errors), _limits(source)]
-    return "\n".join([*parts, _channel(channel, source), _governor()])
+    return "\n".join([*parts, _beside("council", "VeilCouncil", source), _beside("channel", "VeilChannel", source), _governor()])
 
 
 def _artifact(name: str) -> dict[str, Any]:
@@ -111,13 +112,15 @@ def _errors(abi: list[dict[str, Any]]) -> str:
 
 
 def _limits(source: str) -> str:
-    return "## Limits\n\n" + _table(("limit", "value"), [(f"`{name}`", value) for name, value in sorted(_LIMIT.findall(source)) if "MAX" in name])
+    shared = dict(re.findall(r"^uint\d+ constant (\w+) = (\d+);", source, re.MULTILINE))
+    limits = {name: shared.pop(value, value) for name, value in _LIMIT.findall(source)} | shared
+    return "## Limits\n\n" + _table(("limit", "value"), [(f"`{name}`", value) for name, value in sorted(limits.items()) if "MAX" in name])
 
 
-def _channel(artifact: dict[str, Any], source: str) -> str:
-    """A contract beside the registry, which most clusters do not have."""
-    text = f"VeilChannel. {_said_of('VeilChannel')}\n"
-    return "\n".join(["## The channel\n", text, _functions(artifact, source, "###"), _events(artifact["abi"], "###")])
+def _beside(title: str, contract: str, source: str) -> str:
+    """A contract beside the registry, which not every cluster has."""
+    artifact, text = _artifact(contract), f"{contract}. {_said_of(contract)}\n"
+    return "\n".join([f"## The {title}\n", text, _functions(artifact, source, "###"), _events(artifact["abi"], "###")])
 
 
 def _governor() -> str:
@@ -161,7 +164,7 @@ def _arity(arguments: str) -> int:
 
 
 def _comment(text: str) -> str:
-    return " ".join(line.strip().removeprefix("///").strip() for line in text.splitlines()).removeprefix("@notice ").strip()
+    return " ".join(line.strip().removeprefix("///").strip() for line in text.splitlines() if "@title" not in line).removeprefix("@notice ").strip()
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ contract ChannelActor {
     constructor(VeilRegistry registry_, VeilChannel channel_, address admin_) {
         (registry, channel, admin) = (registry_, channel_, admin_);
         extension = VeilRegistryExtension(payable(address(registry_)));
-        stakes = VeilRegistryStakes(address(registry_));
+        stakes = VeilRegistryStakes(payable(address(registry_)));
     }
 
     function peer(uint256 node) public pure returns (bytes32) {

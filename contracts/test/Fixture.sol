@@ -4,6 +4,7 @@ pragma solidity ^0.8.24;
 import {ERC1967Proxy} from "@openzeppelin/contracts/proxy/ERC1967/ERC1967Proxy.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
+import {VeilRegistryOrganisations} from "../src/VeilRegistryOrganisations.sol";
 import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
 import {EpochParts} from "../src/Storage.sol";
 
@@ -19,6 +20,7 @@ interface Vm {
     function startPrank(address sender) external;
     function stopPrank() external;
     function deal(address account, uint256 balance) external;
+    function store(address target, bytes32 slot, bytes32 value) external;
     function warp(uint256 timestamp) external;
     function assume(bool condition) external;
     function expectRevert(bytes4 selector) external;
@@ -50,16 +52,16 @@ abstract contract Fixture {
         bytes memory call = abi.encodeCall(VeilRegistry.initialize, (admin));
         registry = VeilRegistry(payable(address(new ERC1967Proxy(newCode(), call))));
         extension = VeilRegistryExtension(payable(address(registry)));
-        stakes = VeilRegistryStakes(address(registry));
+        stakes = VeilRegistryStakes(payable(address(registry)));
     }
 
-    /// @dev All three contracts, as an upgrade takes them.
+    /// @dev All four contracts, as an upgrade takes them.
     function newCode() internal returns (address) {
         return address(new VeilRegistry(newExtension()));
     }
 
     function newExtension() internal returns (address) {
-        return address(new VeilRegistryExtension(address(new VeilRegistryStakes())));
+        return address(new VeilRegistryExtension(address(new VeilRegistryStakes(address(new VeilRegistryOrganisations())))));
     }
 
     function idOf(uint256 name) internal pure returns (bytes32) {

@@ -4,6 +4,7 @@ pragma solidity ^0.8.24;
 import {IAccessControl} from "@openzeppelin/contracts/access/IAccessControl.sol";
 import {TimelockController} from "@openzeppelin/contracts/governance/TimelockController.sol";
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
+import {Roster} from "../src/Roster.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {Fixture, VM, Vm} from "./Fixture.sol";
 
@@ -149,8 +150,8 @@ contract GovernanceTest is Fixture {
         Vm.Log[] memory logs = VM.getRecordedLogs();
         bytes32 by = bytes32(uint256(uint160(address(this))));
         bytes32 guardian = bytes32(uint256(uint160(GUARDIAN)));
-        _found(logs, 7, VeilRegistry.RoleChanged.selector, team, guardian, abi.encode(true, address(this)));
-        _found(logs, 8, VeilRegistry.RoleChanged.selector, team, guardian, abi.encode(false, address(this)));
+        _found(logs, 7, Roster.RoleChanged.selector, team, guardian, abi.encode(true, address(this)));
+        _found(logs, 8, Roster.RoleChanged.selector, team, guardian, abi.encode(false, address(this)));
         _found(logs, 9, VeilRegistry.RoleAdminSet.selector, team, keccak256("LEAD"), abi.encode(address(this)));
         _found(logs, 10, VeilRegistry.PauseChanged.selector, bytes32(uint256(1)), by, "");
         _found(logs, 11, VeilRegistry.PauseChanged.selector, 0, by, "");

@@ -10,6 +10,7 @@ import {Membership} from "../src/Membership.sol";
 import {Namespaces} from "../src/Namespaces.sol";
 import {Nodes} from "../src/Nodes.sol";
 import {Application, Objects} from "../src/Objects.sol";
+import {Roster} from "../src/Roster.sol";
 import {Stakes} from "../src/Stakes.sol";
 import {DisputeStatus, EpochParts, NodeStatus, StakeTerms} from "../src/Storage.sol";
 import {Fixture, VM, Vm} from "./Fixture.sol";
@@ -68,7 +69,7 @@ contract RegistryTest is Fixture {
     function testFuzz_a_long_envelope_is_refused(bytes calldata start) public {
         bytes memory envelope = bytes.concat(start, new bytes(513));
         VM.prank(OWNER);
-        VM.expectPartialRevert(Membership.TooMuch.selector);
+        VM.expectPartialRevert(Roster.TooMuch.selector);
         registry.applyObject(2, idOf(1), 0, envelope, 0);
     }
 
@@ -217,7 +218,7 @@ contract RegistryTest is Fixture {
             registry.registerNode(peers[i], OTHER);
         }
         VM.prank(OWNER);
-        if (peers.length > 3) VM.expectPartialRevert(Membership.TooMuch.selector);
+        if (peers.length > 3) VM.expectPartialRevert(Roster.TooMuch.selector);
         extension.setHomePeers(SPACE, peers);
         if (peers.length <= 3) assert(extension.homePeersDigest(SPACE) == keccak256(abi.encode(peers)));
         VM.prank(OWNER);
@@ -366,7 +367,7 @@ contract RegistryTest is Fixture {
         if (incarnation <= floor) {
             VM.expectRevert(abi.encodeWithSelector(Nodes.StaleIncarnation.selector, PEER, incarnation, floor));
         } else if (incarnation > limit) {
-            VM.expectRevert(abi.encodeWithSelector(Membership.TooMuch.selector, bytes32("incarnation"), incarnation, limit));
+            VM.expectRevert(abi.encodeWithSelector(Roster.TooMuch.selector, bytes32("incarnation"), incarnation, limit));
         }
         return incarnation > floor && incarnation <= limit;
     }

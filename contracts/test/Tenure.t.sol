@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
-import {Access} from "../src/Access.sol";
+import {Namespaces} from "../src/Namespaces.sol";
 import {Accounts} from "./Accounts.sol";
 import {VM, Vm} from "./Fixture.sol";
 
@@ -104,7 +104,7 @@ contract TenureTest is Accounts {
         VM.recordLogs();
         require(_names(HONEST, team), "the present owner, by its address");
         Vm.Log memory log = VM.getRecordedLogs()[0];
-        require(log.topics[0] == Access.NamespaceOwnerChanged.selector && bytes32(log.data) == "team", "the event has the role");
+        require(log.topics[0] == Namespaces.NamespaceOwnerChanged.selector && bytes32(log.data) == "team", "the event has the role");
     }
 
     function test_strangers_do_not_change_finalizers_of_live_objects() public {

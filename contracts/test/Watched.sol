@@ -3,6 +3,7 @@ pragma solidity ^0.8.24;
 
 import {IAccessControl} from "@openzeppelin/contracts/access/IAccessControl.sol";
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
+import {Roster} from "../src/Roster.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
 import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
@@ -46,7 +47,7 @@ abstract contract Watched {
     constructor(VeilRegistry registry_, address admin_) {
         registry = registry_;
         extension = VeilRegistryExtension(payable(address(registry_)));
-        stakes = VeilRegistryStakes(address(registry_));
+        stakes = VeilRegistryStakes(payable(address(registry_)));
         admin = admin_;
         _watch();
     }
@@ -141,7 +142,7 @@ abstract contract Watched {
     }
 
     function _tellsTheSame(bytes32 topic) private pure returns (bool) {
-        return topic == VeilRegistry.RoleChanged.selector || topic == VeilRegistry.RoleAdminSet.selector
+        return topic == Roster.RoleChanged.selector || topic == VeilRegistry.RoleAdminSet.selector
             || topic == VeilRegistry.PauseChanged.selector;
     }
 

@@ -39,7 +39,7 @@ def each_of(releases: Iterable[str]) -> list[Any]:
 
 
 EACH_EARLIER_REGISTRY = each_of(list(RELEASES)[: list(RELEASES).index("0.4.0")])
-"""The releases whose registry has other code than today's, and so can be upgraded."""
+"""The releases whose registry has two contracts, and asks for no consent."""
 
 _START_NODE = """
 import asyncio, sys

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from collections.abc import AsyncIterator
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -22,13 +23,16 @@ from tests.upgrade.released import EACH_EARLIER_REGISTRY, check_out
 from veil.chain import artifacts
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
+from veil.chain.events.history import read_registry
 from veil.chain.events.pace import PollIntervals
-from veil.chain.governance.deploy import deploy_code, sending
+from veil.chain.governance.deploy import CODE, deploy_code, sending
 from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade, status
 from veil.chain.records import Right, StakeTerms, role_id
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict
+from veil.identity import Identity
 from veil.types import Address, Digest, Epoch, Generation, PeerId, Shard
+from veil.wire.nodes import prove_possession
 from veil.wire.objects import KINDS, object_id
 
 pytestmark = pytest.mark.chain
@@ -38,8 +42,12 @@ _READ = """
 import asyncio, json, sys
 from pathlib import Path
 from veil.chain.client import RegistryChain
-from veil.chain.reading import read_registry
-from veil.chain.signer import LocalSigner
+if Path("veil/chain/reading.py").exists():
+    from veil.chain.reading import read_registry
+    from veil.chain.signer import LocalSigner
+else:
+    from veil.chain.events.history import read_registry
+    from veil.chain.transactions.signer import LocalSigner
 from veil.types import Address
 async def read():
     chain = RegistryChain(sys.argv[1], Address(sys.argv[2]), LocalSigner.generate(), deploy_block=int(sys.argv[3]))
@@ -105,20 +113,24 @@ async def chain(tmp_path: Path) -> AsyncIterator[Anvil | Geth]:
 
 @pytest.fixture(params=EACH_EARLIER_REGISTRY)
 async def old(request: pytest.FixtureRequest, tmp_path: Path, chain: Anvil | Geth) -> Old:
-    tree = check_out(request.param, tmp_path)
+    return await deployed_by(request.param, tmp_path, chain)
+
+
+async def deployed_by(release: str, directory: Path, chain: Anvil | Geth) -> Old:
+    tree = check_out(release, directory)
     signer = LocalSigner.generate()
     await chain.fund(signer.address)
-    code = {
-        name: bytes.fromhex(json.loads((tree / "contracts" / "artifacts" / f"{name}.json").read_text())["bytecode"][2:])
-        for name in ("VeilRegistry", "VeilRegistryExtension", "ERC1967Proxy")
-    }
+    files = (tree / "contracts" / "artifacts").iterdir()
+    code = {file.stem: bytes.fromhex(json.loads(file.read_text())["bytecode"][2:]) for file in files}
     async with sending([chain.rpc_url], signer) as sender:
-        extension = (await sender.send(None, code["VeilRegistryExtension"])).contract
-        implementation = (await sender.send(None, code["VeilRegistry"] + abi_encode(["address"], [extension]))).contract
+        behind = b""
+        for name in (name for name in CODE if name in code):
+            implementation = (await sender.send(None, code[name] + behind)).contract
+            behind = abi_encode(["address"], [implementation])
         call = keccak(b"initialize(address)")[:4] + abi_encode(["address"], [signer.address])
         made = await sender.send(None, code["ERC1967Proxy"] + abi_encode(["address", "bytes"], [implementation, call]))
     assert made.contract is not None
-    return Old(request.param, tree, chain, signer, made.contract, made.block)
+    return Old(release, tree, chain, signer, made.contract, made.block)
 
 
 async def apply_many(client: RegistryChain, name: str) -> int:
@@ -285,3 +297,27 @@ async def test_everything_is_there_after_an_upgrade_through_the_timelock(old: Ol
     await client.take_turn(Shard(7))
     await client.close()
     assert old.read() == {WEB.hex(): (1, "web")}, "a released node follows the new events"
+
+
+async def test_an_upgraded_registry_names_its_organisations_and_the_last_release_reads_on(
+    tmp_path: Path, chain: Anvil | Geth
+) -> None:
+    old = await deployed_by("0.7.0", tmp_path, chain)
+    client, who, identity = await old.client(), old.signer.address, Identity.generate()
+    await client.register_node_with_proof(identity.peer_id, who, prove_possession(identity, client.cluster, who))
+    await client.approve_node(identity.peer_id)
+    await client.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"space")
+    before = await status(client)
+    assert (before.earlier_release, before.council) == ("0.4.0 to 0.7.0", None)
+    with pytest.raises(Conflict, match="earlier release"):
+        await client.record_nodes(who, [identity.peer_id])
+
+    await schedule_upgrade(client)
+    await client.record_nodes(who, [identity.peer_id])
+    await client.rename_organisation(who, "acme")
+    await client.apply_object(2, WEB, Generation(0), b"after")
+
+    with closing(await read_registry(client)) as projection:
+        assert [(row.id, row.name, row.seat) for row in projection.organisations()] == [(who, "acme", identity.peer_id)]
+    assert await asyncio.to_thread(old.read) == {WEB.hex(): (1, "after")}
+    await client.close()

@@ -1,7 +1,7 @@
 """Implements the Chain port over a real registry: the sender makes one account's writes, the informer reads every event."""
 
 import contextlib
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +30,7 @@ from veil.chain.transactions.object_batches import Application, Applying, no_obj
 from veil.chain.transactions.receipts import SentReceipt
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
-from veil.errors import ChainUnavailable, ConfigInvalid, LimitExceeded, VeilError
+from veil.errors import ChainUnavailable, ConfigInvalid, Forbidden, LimitExceeded, VeilError
 from veil.identity import cluster_id
 from veil.types import Address, Clock, ClusterId, Digest, Generation, ObjectId, PeerId, Shard
 
@@ -73,6 +73,8 @@ class RegistryChain(AdministrationClient):
         self._chain_id = 0
         self.on_sent: Callable[[str, str], None] = lambda function, result: None
         """The client calls this with the result of each transaction to the registry: ``mined``, or the error's name."""
+        self.on_forbidden: Callable[[Address, bytes], Awaitable[SentReceipt | None]] | None = None
+        """The client calls this with a call that its account may not make. A receipt says that it was made another way."""
 
     async def start(self) -> None:
         """Checks that the chain answers and the registry is there. Raises ChainUnavailable, ConfigInvalid."""
@@ -118,7 +120,16 @@ class RegistryChain(AdministrationClient):
 
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt:
         with self._counted(function):
-            return await self._sender.send(self.registry, self._contract.encode(function, *args), value_wei=value_wei)
+            return await self.call(self.registry, self._contract.encode(function, *args), value_wei=value_wei)
+
+    async def call(self, to: Address, data: bytes, *, value_wei: int = 0) -> SentReceipt:
+        """Makes a call of the registry or its timelock, by this account or else by :attr:`on_forbidden`."""
+        try:
+            return await self._sender.send(to, data, value_wei=value_wei)
+        except Forbidden:
+            if self.on_forbidden is None or value_wei or (receipt := await self.on_forbidden(to, data)) is None:
+                raise
+            return receipt
 
     @contextlib.contextmanager
     def _counted(self, function: str) -> Iterator[None]:

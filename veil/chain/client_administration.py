@@ -8,6 +8,7 @@ from eth_utils.address import to_checksum_address
 
 from veil.chain.contract import Contract
 from veil.chain.events import logs
+from veil.chain.organisation_names import name_word
 from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, StakeTerms, role_id
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, HeadMismatch, Refused
@@ -223,6 +224,35 @@ class AdministrationClient:
     async def slashed_pool(self) -> int:
         """Returns what the pool of forfeited stakes holds, in wei."""
         return int(await self._contract.read("slashedPool"))
+
+    # organisations
+
+    async def record_nodes(self, organisation: Address, members: Sequence[PeerId]) -> None:
+        """Has the registry store the organisation's record with these nodes, as far as it does not yet."""
+        stored = await self.read_newer("nodesOf", organisation)
+        if stored is None:
+            raise _too_old("keep records of organisations")
+        if missing := [peer for peer in members if peer not in stored]:
+            await self._send("recordNodes", missing)
+
+    async def rename_organisation(self, organisation: Address, name: str) -> None:
+        await self._send("renameOrganisation", organisation, name_word(name))
+
+    async def set_organisation_key(self, organisation: Address, key: Address) -> None:
+        """Offers the place of the key, as the present one; the same call by ``key`` accepts it."""
+        await self._send("setOrganisationKey", organisation, key)
+
+    async def set_seat(self, organisation: Address, peer: PeerId) -> None:
+        await self._send("setSeat", organisation, peer)
+
+    async def remove_own_node(self, organisation: Address, peer: PeerId) -> None:
+        await self._send("removeOwnNode", organisation, peer)
+
+    async def expel(self, organisation: Address) -> None:
+        await self._send("expel", organisation)
+
+    async def leave_cluster(self, organisation: Address) -> None:
+        await self._send("leaveCluster", organisation)
 
     # disputes
 

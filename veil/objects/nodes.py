@@ -51,13 +51,15 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
             ),
         ],
     }
-    for optional in ("organisation", "labelsVouchedBy", "datasets", "datasetSalt"):
+    for optional in ("organisation", "organisationName", "labelsVouchedBy", "datasets", "datasetSalt"):
         status.pop(optional, None)
     if row.info is not None and row.info.offers.datasets:
         status["datasets"] = [{"digest": one.digest.hex(), "contact": _plain(one.contact)} for one in row.info.offers.datasets]
         status["datasetSalt"] = cluster.hex()
     if row.organisation != row.operator:
         status["organisation"] = row.organisation
+    if row.organisation_name:
+        status["organisationName"] = row.organisation_name
     if row.vouched:
         status["labelsVouchedBy"] = row.vouched_by
     return {

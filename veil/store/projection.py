@@ -400,6 +400,8 @@ class Projection:
             origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
             rows = [node_from(row) for row in self._tables.scan(NODES)]
             rows = [replace(row, origin=origins[row.operator]) if row.operator in origins else row for row in rows]
+            names = {row[0]: row[1] for row in self._tables.scan(ORGANISATION_RECORDS)}
+            rows = [replace(row, organisation_name=names[row.organisation]) if row.organisation in names else row for row in rows]
             return NodeRows(_with_unique_names(sorted(rows, key=lambda row: row.registered_rv)))
 
         return self._once(NODES.name, "all", read)

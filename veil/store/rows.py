@@ -81,6 +81,7 @@ class NodeRow:
     vouched_by: Address = Address("")
     former: tuple[tuple[Address, int], ...] = ()
     origin: Address = Address("")
+    organisation_name: str = ""
 
     @property
     def organisation(self) -> Address:

@@ -27,6 +27,9 @@ WORKS_WHILE_PAUSED = {
     "unpause",
     "upgradeToAndCall",
     "initialize",
+    "found",
+    "setCouncil",
+    "setValidator",
 }
 
 

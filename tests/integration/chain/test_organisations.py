@@ -16,12 +16,10 @@ from veil.chain.events.history import read_registry
 from veil.chain.governance.deploy import ADMIN, BLOCK_GAS_MIN
 from veil.chain.governance.upgrades import status
 from veil.chain.organisations import requests
-from veil.chain.organisations.council import council_of
 from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
 from veil.chain.organisations.requests import JoinKind, JoinRequest
-from veil.chain.records import InvitationStatus, Right, organisation_role
+from veil.chain.records import InvitationStatus, Right
 from veil.chain.transactions.sender import Sender
-from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, Forbidden, Untrusted
 from veil.identity import Identity
 from veil.types import Generation
@@ -36,7 +34,9 @@ async def founded(dev_chain: DevChain) -> AsyncIterator[Founded]:
         yield found
 
 
-async def test_a_founding_that_is_killed_after_each_transaction_ends_whole(deployed: Deployed, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_founding_that_is_killed_after_each_transaction_ends_whole(
+    deployed: Deployed, monkeypatch: pytest.MonkeyPatch
+) -> None:
     deployer, send, gas = deployed.signers[1], Sender.send, []
     founder = Founder(name="alpha", identity=Identity.generate(), account=deployed.signers[2].address)
 
@@ -55,12 +55,18 @@ async def test_a_founding_that_is_killed_after_each_transaction_ends_whole(deplo
     assert sum(gas) < FOUNDING_GAS
     found = await status(await replace(deployed, registry=done.registry, block=done.block).client(), done.block)
     daily = {role: [done.council] for role in ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN")}
-    assert found.roles == daily | {ADMIN: [done.timelock], f"0x{organisation_role(founder.account).hex()}": [founder.account]}
+    assert found.roles == daily | {ADMIN: [done.timelock], "organisation/alpha": [founder.account]}
     assert (found.timelock_roles["PROPOSER_ROLE"], found.timelock_roles[ADMIN]) == ([done.council], [done.timelock])
-    assert {"registry", "implementation", "timelock"} <= set(found.released)
+    assert found.released == ["registry", "implementation", "timelock", "council"]
+
+
+async def test_a_deployer_that_has_sent_something_else_founds_nothing(deployed: Deployed) -> None:
+    used, identity = await deployed.client(1), Identity.generate()
+    await used.register_node(identity.peer_id, used.operator)
     with pytest.raises(Conflict, match="did not create"):
-        await found_registry([deployed.chain.rpc_url], deployed.signers[0], founder)
-    assert await council_of(await deployed.client()) is None
+        await found_registry(
+            [deployed.chain.rpc_url], deployed.signers[1], Founder(name="a", identity=identity, account=used.operator)
+        )
 
 
 async def test_organisations_join_by_a_majority_and_nodes_read_the_same_records(founded: Founded) -> None:

@@ -66,7 +66,7 @@ def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
     try:
         values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
         return name, {part["name"].strip("_"): _said(value, part) for value, part in zip(values, inputs, strict=True)}
-    except (DecodingError, IndexError, ValueError, OverflowError):
+    except (DecodingError, IndexError, ValueError, OverflowError, RecursionError):
         return "", {}
 
 

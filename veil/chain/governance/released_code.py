@@ -3,6 +3,8 @@
 The chain runs a constructor without keeping what it makes, and the result is compared with what is there.
 """
 
+from contextlib import suppress
+
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
@@ -20,16 +22,21 @@ ANYBODY = Address("0x" + "11" * 20)
 EARLIER = {
     "fd0d686346795c3fc1ef0e00a7ec0f3db0961443a6a49f8981beaaf26b98cd90": "0.1.0",
     "1e6b97d89ede7329bac508a5aa6f0e9f183cdda75644221ecc76be4d9c7cf7c0": "0.2.0 or 0.3.0",
+    "afb0876d24751d06932b542a94552aa62df765b9ae4d6bdf81ed8f89e1fcfca0": "0.4.0 to 0.7.0",
 }
 """Names the releases before this one by the :func:`fingerprint` of their implementation."""
 
 
 async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
-    """Returns the hash of an implementation and its extension, without the two addresses that are written into the code."""
+    """Returns the hash of an implementation and its extensions, without the addresses that are written into the code."""
     found = await _code_at(endpoints, code)
     for address, mark in ((code, b"\xaa"), (extension, b"\xbb")):
         found = found.replace(bytes.fromhex(address[2:]), mark * 20)
-    return bytes(keccak(keccak(found) + keccak(await _code_at(endpoints, extension)))).hex()
+    behind = await _code_at(endpoints, extension)
+    with suppress(Refused):  # the code of the first releases has two contracts
+        stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
+        behind = behind.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await _code_at(endpoints, stakes)
+    return bytes(keccak(keccak(found) + keccak(behind))).hex()
 
 
 async def check_code(endpoints: Endpoints, code: Address) -> None:
@@ -55,15 +62,17 @@ async def released_parts(
     extension: Address,
     timelock: Address | None,
     governor: Address | None,
+    council: Address | None = None,
 ) -> list[str]:
     """Returns which parts are this release's: ``registry`` (the proxy), ``implementation`` (with extensions), ``timelock``,
-    ``governor`` (with its votes).
+    ``governor`` (with its votes), ``council``.
     """
     found = {
         "registry": await is_made_by(endpoints, registry, proxy_creation(implementation, ANYBODY)),
         "implementation": await _is_released(endpoints, implementation, extension),
         "timelock": timelock is not None and await is_made_by(endpoints, timelock, timelock_creation(0, [])),
         "governor": timelock is not None and governor is not None and await is_released_governor(endpoints, governor, timelock),
+        "council": council is not None and await is_made_by(endpoints, council, code_creation("VeilCouncil", registry)),
     }
     return [name for name, is_ours in found.items() if is_ours]
 

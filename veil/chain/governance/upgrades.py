@@ -18,7 +18,7 @@ from veil.chain.governance.released_code import EARLIER, check_code, fingerprint
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
 from veil.chain.governance.timelock_events import TimelockState, read_timelock
 from veil.chain.governance.unsigned import sender_of
-from veil.chain.records import StakeTerms, role_id
+from veil.chain.records import StakeTerms, organisation_role, role_id
 from veil.chain.reverts import ROLES
 from veil.errors import Conflict, Forbidden, NotFound, Refused
 from veil.types import Address, rfc3339
@@ -49,6 +49,7 @@ class Status:
     """These accounts decide by vote what the timelock does, if there is a Governor."""
     earlier_release: str = ""
     """Names the release before this one whose code the implementation has, if any."""
+    council: Address | None = None
     has_stakes: bool = False
     """True if nodes need a stake, or the registry holds ether."""
 
@@ -83,7 +84,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
     where = timelock.address if timelock is not None else None
     governing = await _governing(chain, timelock, near_block) if timelock is not None else None
     holders, governor = (governing.state.holders, governing.governor) if governing is not None else ({}, None)
-    terms = await chain.stake_terms()
+    terms, council = await chain.stake_terms(), await chain.council()
     balance = await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_getBalance", chain.registry, "latest"))
     return Status(
         implementation=code,
@@ -104,10 +105,12 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
             extension=extension,
             timelock=where,
             governor=governor.address if governor is not None else None,
+            council=council,
         ),
         governor=governor.address if governor is not None else None,
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
         earlier_release=EARLIER.get(await fingerprint(chain.endpoints, code, extension), ""),
+        council=council,
         has_stakes=bool(terms.min_stake_wei or int(balance, 16)),
     )
 
@@ -123,6 +126,7 @@ async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
     projection = await read_registry(chain)
     try:
         names = {role_id(name): name for name in ROLES}
+        names |= {organisation_role(row.id): f"organisation/{row.shown}" for row in projection.organisations()}
         held = {names.get(role, "0x" + role.hex()): accounts for role, accounts in projection.roles().items()}
     finally:
         projection.close()
@@ -235,7 +239,7 @@ async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operatio
     """Takes back what :func:`scheduled` shows under that name. Raises NotFound, Forbidden."""
     operation, timelock = _named(await scheduled(chain, near_block), name), await the_timelock(chain)
     await _may(chain, timelock, "CANCELLER_ROLE")
-    await chain.sender.send(timelock.address, timelock.cancel(operation))
+    await chain.call(timelock.address, timelock.cancel(operation))
     return operation
 
 
@@ -278,7 +282,7 @@ async def role_admin(chain: RegistryChain, role: str) -> str:
 
 
 async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
-    """Returns the timelock through which this account acts with ``role``; None if it holds the role itself. Raises Forbidden.
+    """Returns the timelock through which this account acts with ``role``; None if it or the council holds it. Raises Forbidden.
 
     Where the account is not known, it is taken for one that may: a timelock's proposer if one holds the role, else a holder.
     """
@@ -286,6 +290,8 @@ async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
     if account is not None and await chain.read("hasRole", role_id(role), account):
         return None
     holders = (await role_holders(chain)).get(role, [])
+    if await chain.council() in holders:
+        return None
     timelock, _ = await timelock_among(chain, holders)
     if timelock is None:
         if account is None:
@@ -299,7 +305,7 @@ async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
 async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Operation | None:
     """Makes ``call`` at once, or schedules it in a timelock. Raises Conflict when it is scheduled already."""
     if through is None:
-        await chain.sender.send(chain.registry, call)
+        await chain.call(chain.registry, call)
         return None
     return await _schedule(chain, through, ContractCall(chain.registry, call))
 
@@ -311,7 +317,7 @@ async def _schedule(chain: RegistryChain, through: Timelock, call: ContractCall)
             f"this change is already scheduled, and can be executed from {rfc3339(operation.ready_at_s)}",
             hint="then run the same command with --execute",
         )
-    await chain.sender.send(through.address, through.schedule(operation, await through.delay_s()))
+    await chain.call(through.address, through.schedule(operation, await through.delay_s()))
     return replace(operation, ready_at_s=await through.ready_at_s(operation.id))
 
 
@@ -346,10 +352,15 @@ async def _execute_now(chain: RegistryChain, timelock: Timelock, operation: Oper
 
 async def _may(chain: RegistryChain, timelock: Timelock, role: str) -> None:
     account = sender_of(chain)
-    if account is not None and not await timelock.may(role, account):
+    if account is not None and not await timelock.may(role, account) and not await _council_may(chain, timelock, role):
         raise Forbidden(
             f"{account} does not hold {role} of the timelock {timelock.address}", hint="sign with an account that holds it"
         )
+
+
+async def _council_may(chain: RegistryChain, timelock: Timelock, role: str) -> bool:
+    council = await chain.council()
+    return council is not None and await timelock.may(role, council)
 
 
 async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[Timelock | None, int]:

@@ -192,18 +192,26 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
 @keystore_option
 @directory_option
 def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Remove the node PEER from the registry, for example a squatter or a node whose operator is gone. Only an administrator may
-    do this.
+    """Remove the node PEER from the registry, for example a squatter or a node whose operator is gone. An administrator does
+    this. In a founded cluster it is a vote, unless the key of the node's own organisation signs.
 
     Its replicas start elsewhere. A member with a stake or an open dispute becomes Leaving. The stake still belongs to its
     operator, and can be slashed during the unbonding period. For a member of the key committee, rotate the keys first.
     """
+    from veil.chain.governance.unsigned import sender_of
     from veil.cli.nodes.key_holders import refuse_holder
 
     async def act() -> dict[str, Any]:
         async with registry_read(directory, keystore) as (chain, projection):
             refuse_holder(directory, projection, peer, force=force)
-            await chain.remove_node(peer)
+            row, own = (
+                projection.members().get(peer),
+                [one.id for one in projection.organisations() if one.key == sender_of(chain)],
+            )
+            if projection.council() is not None and row is not None and row.organisation in own:
+                await chain.remove_own_node(row.organisation, peer)
+            else:
+                await chain.remove_node(peer)
             return await registered(chain, peer)
 
     show(asyncio.run(act()), output, "")
@@ -313,6 +321,8 @@ def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | No
 
 
 async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    from veil.chain.organisations.council import council_of
+    from veil.chain.organisations.voting import by_vote
     from veil.errors import NotFound
     from veil.types import Digest
     from veil.wire.nodes import labels_digest
@@ -323,7 +333,11 @@ async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", d
         if row is None or row.info is None or row.status == "Gone":
             raise NotFound("the node has not published its labels yet", hint="start it, once it is approved")
         labels = {name: value for name, value in row.info.all_labels.items() if name != HOSTNAME_LABEL}
-        await chain.set_node_labels(peer, Digest(bytes(32)) if no_more else labels_digest(labels))
+        digest = Digest(bytes(32)) if no_more else labels_digest(labels)
+        if (council := await council_of(chain)) is not None and await council.voter_of(chain.operator):
+            await by_vote(council, council.registry_call("setNodeLabels", peer, digest))  # else its operator would vouch alone
+        else:
+            await chain.set_node_labels(peer, digest)
         said = [f"{name}={value}" for name, value in sorted(labels.items())]
         return await registered(chain, peer) | {"labels": said, "vouched": not no_more}
 

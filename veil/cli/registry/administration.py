@@ -2,8 +2,9 @@
 
 import json
 import os
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -16,9 +17,11 @@ if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
     from veil.chain.endpoints.failover import Endpoints
     from veil.chain.governance.timelock import Operation
+    from veil.chain.organisations.council import Tally
     from veil.chain.transactions.signer import Signer
     from veil.config import NodeSettings
     from veil.store.projection import Projection
+    from veil.store.rows import OrganisationRow
     from veil.types import Address
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -179,7 +182,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
     settings = load_settings(directory)
     if prints_call() or not (keystore or _has_key(settings)):
-        async with _unsigned(settings) as unsigned:
+        async with _unsigned(settings) as unsigned, _voting(unsigned):
             yield unsigned
         return
     from veil.chain.client import RegistryChain
@@ -198,9 +201,41 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
     chain.sender.limit_fees(settings.chain_fee_max_wei)
     try:
         await chain.start()
-        yield chain
+        async with _voting(chain):
+            yield chain
     finally:
         await chain.close()
+
+
+@asynccontextmanager
+async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
+    """Makes votes of the calls that need a council. A vote that lacks a majority is printed, and ends the command."""
+    from veil.chain.organisations.records import read_organisations
+    from veil.chain.organisations.voting import VotesMissing, vote_instead
+
+    chain.on_forbidden = partial(vote_instead, chain)
+    try:
+        yield
+    except VotesMissing as missing:
+        fields = tally_fields(missing.tally, await read_organisations(chain))
+        if click.get_current_context().params.get("output") == "json":
+            click.echo(json.dumps({"state": "Voted", **fields}, indent=2))
+        else:
+            click.echo(f"{missing} for {fields['call']}")
+        click.echo("nothing has changed yet: other organisations vote for the same call within 7 days", err=True)
+        raise click.exceptions.Exit(0) from None
+
+
+def tally_fields(tally: "Tally", organisations: "Sequence[OrganisationRow]") -> dict[str, Any]:
+    """Returns a call that waits for votes, with organisations by their names."""
+    from veil.chain.governance.call_text import described
+    from veil.chain.organisations.council import call_id
+
+    call = described(tally.call.data)
+    for row in organisations:
+        call = call.replace(f"organisation: {row.id}", f"organisation: {row.shown}")
+    votes = [row.shown for row in organisations if row.id in tally.votes]
+    return {"id": call_id(tally.call)[:8].hex(), "to": tally.call.to, "call": call, "votes": votes, "needed": tally.needed}
 
 
 def _has_key(settings: "NodeSettings") -> bool:

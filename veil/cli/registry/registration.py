@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     """Returns what the registry has of the node now."""
+    from veil.chain.organisations.records import read_organisations
     from veil.chain.ports import NODE_STATUSES
     from veil.identity import peer_id_text
 
@@ -32,6 +33,9 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     }
     if status:
         fields["payee"] = await chain.payee_of(peer) or operator
+        names = {row.id: row.name for row in await read_organisations(chain)}
+        if names and (name := names.get(await chain.organisation_of(operator))):
+            fields["organisationName"] = name
     if status == "Leaving":
         fields["stakeFreeAt"] = rfc3339(bond.unbond_at_s)
     return fields

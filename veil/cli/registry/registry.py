@@ -236,6 +236,7 @@ def status(output: str, directory: Path) -> None:
         "roles": found.roles,
         "timelockRoles": found.timelock_roles,
         **({"governor": found.governor, "voters": list(found.voters)} if found.governor is not None else {}),
+        **({"council": found.council} if found.council is not None else {}),
         "codeOfThisRelease": found.released,
         **channel,
         **({"implementationOfRelease": found.earlier_release} if found.earlier_release else {}),
@@ -295,7 +296,7 @@ def upgrade(
     the same --migrate. A registry without a timelock is upgraded at once.
 
     A multisig cannot deploy code. Deploy it from any account with --only-code, then let the multisig schedule it with --code and
-    --print-call.
+    --print-call. In a founded cluster the organisations vote with --code.
     """
     from veil.errors import ConfigInvalid
 

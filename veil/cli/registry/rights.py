@@ -45,7 +45,7 @@ def list_(namespace: str, output: str, directory: Path) -> None:
     """Show the owner of NAMESPACE and the rights of other accounts."""
 
     async def read() -> dict[str, Any]:
-        from veil.chain.records import Right
+        from veil.chain.records import Right, organisation_role, role_address
         from veil.errors import NotFound
         from veil.wire.objects import KINDS, object_id
 
@@ -57,7 +57,11 @@ def list_(namespace: str, output: str, directory: Path) -> None:
             given = projection.rights_given(namespace_of(where), space.owner)
             offered = await chain.offered_owner(namespace_of(where))
             owners = {"owner": space.owner, **({"offeredTo": offered} if offered else {})}
-            return {"namespace": namespace, **owners, "rights": {a: _names(Right(r)) for a, r in given.items()}}
+            names = {
+                one: row.name for row in projection.organisations() for one in (row.id, role_address(organisation_role(row.id)))
+            }
+            named = {"organisationName": name} if (name := names.get(projection.organisation_of(space.owner))) else {}
+            return {"namespace": namespace, **owners, **named, "rights": {a: _names(Right(r)) for a, r in given.items()}}
 
     found = asyncio.run(read())
     if output == "json":

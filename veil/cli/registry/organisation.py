@@ -1,0 +1,234 @@
+"""Implements `veil organisation`: the records of a cluster's organisations, and their open votes."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.groups import CommandGroup
+from veil.cli.output import columns
+from veil.cli.registry.administration import (
+    change_fields,
+    directory_option,
+    execute_option,
+    keystore_option,
+    output_option,
+    registry,
+    registry_read,
+    show_change,
+    tally_fields,
+)
+from veil.cli.registry.values import ADDRESS
+from veil.errors import ConfigInvalid, NotFound
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.store.projection import Projection
+    from veil.store.rows import NodeRow, OrganisationRow
+    from veil.types import Address
+
+which_argument = click.argument("which", metavar="ORGANISATION")
+
+
+@click.group(cls=CommandGroup)
+def organisation() -> None:
+    """Show and change the cluster's organisations. ORGANISATION is a name, or an id from `veil organisation list`."""
+
+
+@organisation.command("list", short_help="show the organisations and witnesses")
+@output_option
+@directory_option
+def list_(output: str, directory: Path) -> None:
+    """Show the organisations and witnesses, oldest first."""
+
+    async def read() -> list[dict[str, Any]]:
+        async with registry_read(directory, None) as (_, projection):
+            return [_fields(projection, row) for row in projection.organisations()]
+
+    found = asyncio.run(read())
+    rows = [
+        (one["name"] or one["id"], one["kind"], len(one["nodes"]), one["seat"], one["validator"], one["key"]) for one in found
+    ]
+    table = columns(("ORGANISATION", "KIND", "NODES", "SEAT", "VALIDATOR", "KEY"), rows)
+    click.echo(json.dumps(found, indent=2) if output == "json" else "\n".join(table))
+
+
+@organisation.command(short_help="show the calls that wait for votes")
+@click.option("--withdraw", metavar="ID", help="take back your organisation's vote for this call")
+@output_option
+@keystore_option
+@directory_option
+def votes(withdraw: str | None, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Show the calls that wait for votes in a founded cluster. To vote for one, run the command that its first voter ran."""
+    found = asyncio.run(_votes(withdraw, keystore, directory))
+    rows = [(one["id"], f"{len(one['votes'])} of {one['needed']}", ",".join(one["votes"]), one["call"]) for one in found]
+    table = columns(("ID", "VOTES", "BY", "CALL"), rows) if rows else ["no call waits for votes"]
+    click.echo(json.dumps(found, indent=2) if output == "json" else "\n".join(table))
+
+
+async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> list[dict[str, Any]]:
+    from veil.chain.organisations.council import council_of
+
+    async with registry(directory, keystore) as chain:
+        if (council := await council_of(chain)) is None:
+            raise NotFound("an administrator runs this registry, so nothing is voted on", hint="see `veil registry status`")
+        rows = await council.organisations()
+        if withdraw is not None:
+            meant = next((one for one in await council.tallies() if tally_fields(one, rows)["id"] == withdraw), None)
+            if meant is None:
+                raise NotFound(f"no call with the id {withdraw} waits for votes", hint="see `veil organisation votes`")
+            await council.withdraw_vote(meant.call)
+        return [tally_fields(one, rows) for one in await council.tallies()]
+
+
+@organisation.command(short_help="remove an organisation and its nodes")
+@which_argument
+@output_option
+@keystore_option
+@directory_option
+def expel(which: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Remove ORGANISATION with its nodes, validator, votes and invitations. Its nodes' replicas start elsewhere.
+
+    In a founded cluster this is a vote, and more than half of all organisations must cast it. Elsewhere an administrator does it.
+    """
+
+    async def act() -> dict[str, Any]:
+        async with _changing(which, keystore, directory) as (chain, _, row):
+            await chain.expel(row.id)
+            return {"organisation": row.shown, "state": "Expelled"}
+
+    show_change(asyncio.run(act()), output)
+
+
+@organisation.command(short_help="take your organisation out of the cluster")
+@which_argument
+@output_option
+@keystore_option
+@directory_option
+def leave(which: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Take ORGANISATION and all its nodes out of a founded cluster at once. Its key signs.
+
+    Delete or transfer its namespaces and drain its nodes first: it cannot do so afterwards.
+    """
+
+    async def act() -> dict[str, Any]:
+        async with _changing(which, keystore, directory) as (chain, _, row):
+            await chain.leave_cluster(row.id)
+            return {"organisation": row.shown, "state": "Left"}
+
+    show_change(asyncio.run(act()), output)
+
+
+@organisation.command(short_help="give an organisation a name")
+@which_argument
+@click.argument("name")
+@output_option
+@keystore_option
+@directory_option
+def rename(which: str, name: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Call ORGANISATION by NAME from now on. Its key, an administrator or a majority may do this."""
+
+    async def act() -> dict[str, Any]:
+        async with _changing(which, keystore, directory) as (chain, _, row):
+            await chain.rename_organisation(row.id, name)
+            return {"organisation": name, "state": "Done"}
+
+    show_change(asyncio.run(act()), output)
+
+
+@organisation.command("set-key", short_help="replace an organisation's key")
+@which_argument
+@click.argument("account", type=ADDRESS)
+@click.option("--timelock", is_flag=True, help="offer it as the registry's timelock, after its delay: for a lost key")
+@execute_option
+@output_option
+@keystore_option
+@directory_option
+def set_key(
+    which: str, account: "Address", timelock: bool, execute: bool, output: str, keystore: Path | str | None, directory: Path
+) -> None:
+    """Make ACCOUNT the key of ORGANISATION. The present key offers it, and ACCOUNT accepts with the same command.
+
+    Naming the present key withdraws an offer.
+    """
+    from veil.chain.governance.upgrades import call_by_timelock
+    from veil.chain.organisations.records import read_organisations
+
+    if execute and not timelock:
+        raise ConfigInvalid("--execute needs --timelock", hint="add it, or leave out --execute")
+
+    async def act() -> dict[str, Any]:
+        async with _changing(which, keystore, directory) as (chain, _, row):
+            if timelock:
+                call = chain.encode("setOrganisationKey", row.id, account)
+                operation = await call_by_timelock(chain, call, f"offer of the key of {row.shown}", execute=execute)
+                if not execute:
+                    return {"organisation": row.shown, **change_fields(operation, False)}
+            else:
+                await chain.set_organisation_key(row.id, account)
+            key = next((one.key for one in await read_organisations(chain) if one.id == row.id), row.key)
+            return {"organisation": row.shown, "key": key, "state": "Done" if key == account else "Offered"}
+
+    show_change(fields := asyncio.run(act()), output)
+    if fields["state"] == "Offered":
+        click.echo(f"to accept it, sign with the new key: `veil organisation set-key {which} {account} --keystore …`", err=True)
+
+
+@organisation.command("set-seat", short_help="move an organisation's seat")
+@which_argument
+@click.argument("node")
+@output_option
+@keystore_option
+@directory_option
+def set_seat(which: str, node: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Give the seat of ORGANISATION to its NODE, a name or a peer ID. Its key signs.
+
+    In a founded cluster the seat may hold the organisation's key share and validator, and its account may cast the vote.
+    """
+    from veil.identity import peer_id_text
+
+    async def act() -> dict[str, Any]:
+        async with _changing(which, keystore, directory) as (chain, nodes, row):
+            seat = next((one for one in nodes if node in (one.name, peer_id_text(one.peer))), None)
+            if seat is None:
+                raise NotFound(f"{row.shown} has no member node {node}", hint="see `veil organisation list -o json`")
+            await chain.set_seat(row.id, seat.peer)
+            return {"organisation": row.shown, "seat": seat.name, "state": "Done"}
+
+    show_change(asyncio.run(act()), output)
+
+
+@asynccontextmanager
+async def _changing(
+    which: str, keystore: Path | str | None, directory: Path
+) -> "AsyncIterator[tuple[RegistryChain, list[NodeRow], OrganisationRow]]":
+    """Opens the registry, and finds the organisation with its nodes. The registry stores its record by then."""
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = next((one for one in projection.organisations() if which.lower() in (one.shown, one.id.lower())), None)
+        if row is None:
+            raise NotFound(f"there is no organisation {which}", hint="see `veil organisation list`")
+        nodes = _nodes(projection, row)
+        await chain.record_nodes(row.id, [one.peer for one in nodes])
+        yield chain, nodes, row
+
+
+def _nodes(projection: "Projection", row: "OrganisationRow") -> "list[NodeRow]":
+    return [node for node in projection.members().values() if node.organisation == row.id]
+
+
+def _fields(projection: "Projection", row: "OrganisationRow") -> dict[str, Any]:
+    nodes = _nodes(projection, row)
+    return {
+        "name": row.name,
+        "id": row.id,
+        "kind": "witness" if row.witness else "organisation",
+        "key": row.key,
+        **({"offeredKey": row.offered_key} if row.offered_key else {}),
+        "seat": next((node.name for node in nodes if node.peer == row.seat), ""),
+        "nodes": [node.name for node in nodes],
+        "validator": bool(row.validator),
+    }
