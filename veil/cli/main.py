@@ -64,6 +64,7 @@ SECTIONS = {
     },
     "Run a cluster": {
         "registry": ("registry.registry", "deploy and govern the registry contract"),
+        "organisation": ("registry.organisation", "list, rename and expel organisations"),
         "policy": ("registry.policy", "show and change the cluster's rules"),
         "key": ("registry.key", "create and rotate the cluster's keys"),
         "namespace": ("registry.namespace", "share a namespace with other accounts"),
