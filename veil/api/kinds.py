@@ -346,6 +346,7 @@ NODE = Kind(
         Column("Peer", "short:status.peerID", description="the libp2p peer ID"),
         Column("Version", "status.version", description="the version of Veil that the node reports"),
         Column("Dialled", "condition:Dialled", priority=1, description="whether other members reach it at its published address"),
+        Column("Organisation", "status.organisationName", priority=1),
         Column("Operator", "status.operator", priority=1),
         _AGE,
     ),

@@ -31,8 +31,11 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
     if output == "json":
         click.echo(dump(shown, "json"))
         return
+    named = [node["status"] for node in nodes if "organisationName" in node.get("status", {})]
+    names = {status.get("organisation") or status["operator"]: status["organisationName"] for status in named}
     rows = [
-        (one["organisation"], one["rounds"], f"{one['knownBits']} of {shown['allBits']} bits") for one in shown["organisations"]
+        (names.get(one["organisation"], one["organisation"]), one["rounds"], f"{one['knownBits']} of {shown['allBits']} bits")
+        for one in shown["organisations"]
     ]
     click.echo(
         "\n".join(columns(("ORGANISATION", "ROUNDS", "CAN KNOW"), rows)) if rows else "no rounds of other organisations yet"
