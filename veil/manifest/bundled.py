@@ -16,8 +16,13 @@ def look_up(path: Path) -> Path:
 
 def look_up_plan(path: Path) -> Path:
     """Looks a path up as :func:`look_up` does, and takes a single word as the name of a key plan: ``small``."""
-    named = _home() / PLANS / f"{path}.yaml"
+    named = bundled_plan(str(path))
     return named if len(path.parts) == 1 and named.exists() and not path.exists() else look_up(path)
+
+
+def bundled_plan(name: str) -> Path:
+    """Returns where Veil's own key plan of that name is, whatever the working directory has."""
+    return _home() / PLANS / f"{name}.yaml"
 
 
 def _home() -> Path:
