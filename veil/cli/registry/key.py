@@ -63,13 +63,17 @@ key.add_command(accept)
 
 @key.command(short_help="let the keys renew themselves, or stop that")
 @click.argument("choice", type=click.Choice(["on", "off"]))
+@click.option("--founders", type=int, help="in a founded cluster, how many organisations the first keys wait for (2 to 5)")
 @directory_option
-def renewal(choice: str, directory: Path) -> None:
+def renewal(choice: str, founders: int | None, directory: Path) -> None:
     """Give or withdraw the standing consent of the node in --dir. It takes effect without a restart.
 
     Once all members of the committee have it, they make the next epoch when the keys are 80 % spent, or a member has left or has
     lost its share. The threshold stays, and no organisation gains a seat. A node whose account has KEY_ADMIN publishes and
     activates the epoch. `veil why keys` shows how far it is.
+
+    On a node that has founded or joined a cluster, the committee follows the organisations instead, and their seats vote for each
+    epoch. `on` and `off` keep these terms.
 
     `on` also lets a node go on that shows RenewalStopped. `off` interrupts a ceremony, and leaves the consent to keys that are
     already made.
@@ -79,7 +83,12 @@ def renewal(choice: str, directory: Path) -> None:
 
     if not (directory / "peer.key").is_file():
         raise NotFound(f"{directory} is not a node's directory", hint="name the directory that the node runs with in --dir")
-    if choice == "on":
+    if founders is not None:
+        if choice == "off" or (terms := ConsentFiles(directory).membership()) is None:
+            raise click.UsageError("--founders goes with `on`, on a node that has founded or joined a cluster")
+        ConsentFiles(directory).follow_members(terms.plan, founders)
+        click.echo(f"standing consent given: the first keys wait for {founders} organisations, once each seat says so")
+    elif choice == "on":
         ConsentFiles(directory).give_standing()
         click.echo("standing consent given: `veil why keys` names the members that lack it")
     else:

@@ -1,20 +1,20 @@
 """A node's directory records the key epochs that its operator has agreed to, and those that the node has accepted.
 
 They are files and not rows of the journal: commands write them while the node runs, and a node that has to delete its journal
-still knows whom it trusts. Commands write `standing` and NUMBER.consent. The node writes the rest, and under a standing consent
-NUMBER.consent too.
+still knows whom it trusts. Commands write `standing`, `membership` and NUMBER.consent. The node writes the rest, and under a
+standing consent NUMBER.consent too.
 """
 
 import os
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar, cast
 
 from veil.durable import replace_file, sync_folder
-from veil.errors import StorageUnavailable, WireInvalid
+from veil.errors import ConfigInvalid, StorageUnavailable, WireInvalid
 from veil.types import Epoch
 from veil.wire.codec import Message, decode, encode
 from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
-from veil.wire.peers.key_renewal import StandingConsent
+from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, MembershipTerms, StandingConsent
 
 FOLDER = "consents"
 
@@ -55,6 +55,34 @@ class ConsentFiles:
 
     def withdraw_standing(self) -> None:
         self._remove(self._folder / "standing")
+
+    def follow_members(self, plan: str, founders: int) -> None:
+        """Gives a standing consent under which the keys follow a founded cluster's organisations. Raises ConfigInvalid."""
+        content = encode(MembershipTerms(plan=cast(Any, plan), founders=founders))
+        try:
+            decode(content, MembershipTerms)
+        except WireInvalid as error:
+            raise ConfigInvalid(
+                f"no first keys have the plan {plan} and {founders} founders",
+                hint=f"name the plan small or standard, and {FOUNDERS_MIN} to {SEATS_MAX} founders",
+            ) from error
+        self._write("membership", content)
+        self.give_standing()
+
+    @property
+    def follows_members(self) -> bool:
+        """True after :meth:`follow_members`, also once the standing consent is withdrawn."""
+        return (self._folder / "membership").exists()
+
+    def membership(self) -> MembershipTerms | None:
+        path = self._folder / "membership"
+        try:
+            return decode(path.read_bytes(), MembershipTerms) if self.follows_members else None
+        except (OSError, WireInvalid) as error:
+            raise StorageUnavailable(
+                f"{path} cannot be read: {error}",
+                hint="check that the node's user owns it. If it is damaged, copy it from another node of the cluster",
+            ) from error
 
     def accepted(self) -> dict[Epoch, AcceptedEpoch]:
         return self._read("accepted", AcceptedEpoch)

@@ -11,6 +11,9 @@ The gate accepts an epoch for good when one of these holds:
   epoch that it saw active, and those of later accepted ones. A node that was away follows the epochs one by one.
 * The operator has consented, and the node trusts no committee yet: the first epoch of a cluster.
 * The operator has accepted it alone, or has set the node to accept every epoch.
+
+A node whose keys follow the members has neither the first way nor the third, because a founder alone is a majority. It begins
+with an active epoch to which enough present members of its committee consent. No consents make it use one organisation's key.
 """
 
 import asyncio
@@ -25,13 +28,13 @@ from veil.errors import NotFound, Unavailable, Untrusted, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.node.epochs.quorum import has_consent
-from veil.placement.promises import organisation_in
+from veil.node.epochs.quorum import hands_over, has_consent
+from veil.placement.promises import organisation_in, organisations_to_decrypt
 from veil.store.projection import Projection
 from veil.store.rows import EpochRow
 from veil.types import Digest, PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.dealers import decode_epoch
+from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.consents import CONSENTS_MAX, AcceptedEpoch, ConsentsAnswer, ConsentsQuestion, EpochConsent
 from veil.wire.signed import Signed, open_signed, sign
@@ -72,9 +75,12 @@ class EpochGate:
         self._on_accepted = on_accepted
         self._accepted = files.accepted()
         self._has_begun = files.has_begun
+        self._follows_members = files.follows_members
         self._heard: dict[Digest, dict[PeerId, Signed]] = {}
         """The consents to epochs that still lack some."""
         self._missing: dict[Digest, list[PeerId]] = {}
+        self._unshared: set[Digest] = set()
+        """The epochs that were refused as one organisation's."""
         self._passes = 0
         mesh.serve(EPOCH_CONSENTS, self._serve)
 
@@ -92,6 +98,13 @@ class EpochGate:
         if not self._has_begun:
             return f"this node has not read the chain to its end, and accepts epoch {row.epoch} only then"
         digest, compare = row.digest.hex(), "If the ceremony printed this digest"
+        if row.digest in self._unshared:
+            return f"one organisation may have the whole key of epoch {row.epoch}: vote `veil key retire {row.epoch} --force`"
+        if self._follows_members and self._is_newcomer():
+            return (
+                f"this node asks the members of epoch {row.epoch} for their consent. If too few are left, compare the digest "
+                f"with the other operators, and run `veil key accept {digest}` here"
+            )
         if not self._trusted(row):
             return f"this node trusts no committee yet. {compare}, run `veil key accept {digest}` here"
         names = ", ".join(map(self._name, self._missing.get(row.digest, ())))
@@ -108,6 +121,8 @@ class EpochGate:
         lacking = [row for row in self._projection.epochs() if row.epoch > floor and not self.admits(row)]
         last = max((row.epoch for row in lacking if row.active), default=0)
         lacking = [row for row in lacking if row.epoch <= last]  # a retired epoch matters only as a step towards a living one
+        if self._follows_members and not self._accepted:
+            lacking = [row for row in lacking if row == self._projection.active_epoch()]
         self._heard = {row.digest: self._heard.get(row.digest, {}) for row in lacking}
         self._missing = {digest: peers for digest, peers in self._missing.items() if digest in self._heard}
         self._passes += 1
@@ -121,10 +136,14 @@ class EpochGate:
         if self._has_begun or not self._caught_up():
             return
         active = self._projection.active_epoch()
-        if active is not None and not self._accepted and not any(one.alone for one in self._files.consents().values()):
+        if active is not None and not self._follows_members and self._is_newcomer():
             self._accept(active)
         self._files.begin()
         self._has_begun = True
+
+    def _is_newcomer(self) -> bool:
+        """True while the node has accepted no epoch, and its operator has named none."""
+        return not self._accepted and not any(one.alone for one in self._files.consents().values())
 
     def _has_accepted(self, row: EpochRow) -> bool:
         return row.epoch in self._accepted and self._accepted[row.epoch].digest == row.digest
@@ -133,7 +152,7 @@ class EpochGate:
         if self._accepts_any:
             return row.active
         said = self._files.consents().get(row.epoch)
-        return said is not None and said.digest == row.digest and (said.alone or not self._accepted)
+        return said is not None and said.digest == row.digest and (said.alone or not (self._accepted or self._follows_members))
 
     def _floor(self) -> int:
         return max((epoch for epoch, one in self._accepted.items() if one.was_active), default=0)
@@ -158,8 +177,13 @@ class EpochGate:
     async def _collect(self, row: EpochRow) -> None:
         epoch, *before = await asyncio.gather(*map(self._described, (row.digest, *self._trusted(row))))
         trusted = [one for one in before if one is not None]
-        if epoch is None or epoch.epoch != row.epoch or not trusted:
+        is_first = self._follows_members and self._is_newcomer()
+        if epoch is None or epoch.epoch != row.epoch or not (trusted or is_first):
             return
+        if self._follows_members and not self._is_shared(epoch):
+            self._unshared.add(row.digest)
+            return
+        self._unshared.discard(row.digest)
         seats = {PeerId(peer) for one in (epoch, *trusted) for peer in one.committee}
         heard = self._heard[row.digest]
         answers = await asyncio.gather(*(self._ask(peer, row.digest) for peer in self._to_ask(seats)))
@@ -167,8 +191,16 @@ class EpochGate:
             if signed.signer in seats and signed.signer not in heard and self._is_consent(signed, row.digest):
                 heard[PeerId(signed.signer)] = signed
         self._missing[row.digest] = sorted(seats - heard.keys())
-        if has_consent(epoch, trusted, heard, partial(organisation_in, self._projection)):
+        organisation_of, present = partial(organisation_in, self._projection), heard.keys() & self._projection.members().keys()
+        if hands_over(epoch, present, organisation_of) if is_first else has_consent(epoch, trusted, heard, organisation_of):
             self._accept(row)
+
+    def _is_shared(self, epoch: KeyEpoch) -> bool:
+        """True if no organisation has the key alone, by its shares or as its dealer."""
+        with suppress(Untrusted):
+            check_dealers(self._projection.cluster, epoch)
+            return organisations_to_decrypt(epoch, partial(organisation_in, self._projection)) > 1
+        return False
 
     async def _described(self, digest: Digest) -> KeyEpoch | None:
         """Returns the epoch's description; None while no member gives one that this version reads."""

@@ -6,10 +6,8 @@ from functools import partial
 
 from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
 from veil.ceremony.unattended.process import deal_in_child
-from veil.chain.client import RegistryChain
 from veil.chain.later_blocks import LaterBlocks
 from veil.chain.ports import Finality
-from veil.chain.records import EpochDigests, role_id
 from veil.fhe.circuits.spec import Parameters
 from veil.fhe.evaluation.probe import Reachable, reachable_classes
 from veil.mesh.ports import Handler
@@ -22,10 +20,7 @@ from veil.node.peers.member import LocalMember
 from veil.node.renewal.ports import OwnKeys
 from veil.node.renewal.renewer import LOOK_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
-from veil.store.projection import Projection
-from veil.types import Epoch, PeerId
-from veil.wire.codec import digest
-from veil.wire.nodes import KeyEpoch
+from veil.node.renewal.writes import RegistryWrites
 
 
 class RenewalCapability(Capability):
@@ -38,7 +33,7 @@ class RenewalCapability(Capability):
             base.settings.directory,
             keys=partial(_own_keys, node),
             machine=_ThisMachine(node),
-            writes=KeyAdminWrites(base.chain, projection),
+            writes=RegistryWrites(base.chain, projection),
         )
 
     def loops(self) -> list[Periodic]:
@@ -52,24 +47,6 @@ class RenewalCapability(Capability):
 
     async def close(self) -> None:
         await self._renewer.close()
-
-
-@dataclass(frozen=True, slots=True)
-class KeyAdminWrites:
-    """Implements :class:`veil.node.renewal.ports.EpochWrites` by the role KEY_ADMIN of a node's own account."""
-
-    chain: RegistryChain
-    projection: Projection
-
-    def writers(self) -> list[PeerId]:
-        holders = self.projection.roles().get(role_id("KEY_ADMIN"), ())
-        return [peer for peer, row in self.projection.members().items() if row.confirmed_operator in holders]
-
-    async def publish(self, epoch: KeyEpoch) -> None:
-        await self.chain.publish_epoch(Epoch(epoch.epoch), digest(epoch), EpochDigests.of(epoch))
-
-    async def activate(self, epoch: Epoch) -> None:
-        await self.chain.activate_epoch(epoch)
 
 
 @dataclass(frozen=True, slots=True)

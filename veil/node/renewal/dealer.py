@@ -35,6 +35,10 @@ class OwnDealer:
         self._again_s = 0.0
         self._said = ""
 
+    @property
+    def is_running(self) -> bool:
+        return self._task is not None and not self._task.done()
+
     def advance(self, begun: BegunRenewal, statuses: CommitteeStatuses) -> ConditionVerdict:
         """Does the next step of a ceremony that has neither ended nor stopped."""
         if self._task is not None and self._task.done():

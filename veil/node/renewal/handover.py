@@ -10,6 +10,7 @@ from veil.node.renewal import verdicts
 from veil.node.renewal.ports import EpochWrites
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
+from veil.store.rows import EpochRow
 from veil.types import Epoch, ObjectId
 
 SETTLE_S = 20.0
@@ -66,14 +67,24 @@ class EpochHandover:
         command = f"`veil key activate {number}{' --force' if self._awaited else ''} --keystore FILE`"
         return await self._write(made, "activate", command, partial(self._writes.activate, number))
 
+    async def withdraw(self, row: EpochRow) -> ConditionVerdict:
+        """Retires a prepared epoch that has lost a member."""
+        command = f"`veil key retire {row.epoch}`"
+        return await self._write(row.digest, "retire", command, partial(self._writes.withdraw, row.epoch))
+
     async def _write(self, made: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]) -> ConditionVerdict:
         by_hand, now_s = f"a holder of KEY_ADMIN runs {command}", self._member.clock.monotonic_s()
         if not (writers := self._writes.writers()):
             return verdicts.needs_administrator(f"no node's account may {verb} it: {by_hand}")
+        is_vote = self._member.projection.council() is not None
+        if is_vote and not self.is_writer:
+            return verdicts.waits(f"waiting for the organisations' seats to {verb} it")
         if not self.is_writer:
             names = " or ".join(name_in(self._member.projection, peer) for peer in writers)
             return verdicts.waits(f"waiting for {names} to {verb} it, which needs `veil key renewal on` there; or {by_hand}")
         if (last_s := self._written_s.get((made, verb))) is None or now_s - last_s >= WRITE_AGAIN_S:
             await write()
             self._written_s = {(made, verb): now_s}
+        if is_vote:
+            return verdicts.waits(f"this node has voted to {verb} the keys, which more than half of the organisations have to do")
         return verdicts.waits(f"this node has asked the registry to {verb} it")

@@ -2,9 +2,11 @@
 
 One member's word is enough for a ceremony, since no other can see that a share is lost. So is a departure, which an administrator
 can cause. A ceremony is therefore *unusual* unless it is the first for keys that are known to be worn, REST_S after the last one.
+The first one after a founded cluster's organisations have changed is not counted: a majority admits each, and each leaves once.
 """
 
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -22,6 +24,14 @@ UNUSUAL_MAX = 3
 """How many unusual ceremonies in a row a member begins."""
 
 REST_S = DAY_S
+
+
+class RenewalGrounds(NamedTuple):
+    """Holds what decides whether a ceremony is unusual."""
+
+    is_worn: bool
+    organisations: tuple[int, ...]
+    """The organisations' numbers of joining, where the keys follow them."""
 
 
 class RenewalLedger:
@@ -50,13 +60,14 @@ class RenewalLedger:
         self._save(RenewalRecord(nonce=consent.nonce, begun=begun, unfinished=self._record.unfinished if begun else ()))
         return True
 
-    def allows(self, plan: RenewalPlan, *, is_worn: bool) -> bool:
+    def allows(self, plan: RenewalPlan, grounds: RenewalGrounds) -> bool:
         """True if the member may begin the ceremony."""
-        return self._unusual_with(plan, is_worn) <= UNUSUAL_MAX
+        return self._unusual_with(plan, grounds) <= UNUSUAL_MAX
 
-    def begin(self, begun: BegunRenewal, *, is_worn: bool) -> None:
-        unusual, now = self._unusual_with(begun.plan, is_worn), int(self._clock.now_s())
-        self._save(replace(self._record, unusual=unusual, followed=begun.plan.follows, begun_at=now, begun=begun))
+    def begin(self, begun: BegunRenewal, grounds: RenewalGrounds) -> None:
+        unusual, now = self._unusual_with(begun.plan, grounds), int(self._clock.now_s())
+        counted = replace(self._record, unusual=unusual, organisations=grounds.organisations)
+        self._save(replace(counted, followed=begun.plan.follows, begun_at=now, begun=begun))
 
     def update(self, begun: BegunRenewal | None) -> None:
         self._save(replace(self._record, begun=begun, unfinished=() if begun and begun.made else self._record.unfinished))
@@ -71,10 +82,10 @@ class RenewalLedger:
         if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(one.dealers != plan.dealers for one in earlier):
             self._save(replace(self._record, unfinished=(*earlier, plan)))
 
-    def _unusual_with(self, plan: RenewalPlan, is_worn: bool) -> int:
+    def _unusual_with(self, plan: RenewalPlan, grounds: RenewalGrounds) -> int:
         last = self._record
-        is_usual = is_worn and plan.follows != last.followed and self._clock.now_s() >= last.begun_at + REST_S
-        return 0 if is_usual else last.unusual + 1
+        is_usual = grounds.is_worn and plan.follows != last.followed and self._clock.now_s() >= last.begun_at + REST_S
+        return 0 if is_usual else last.unusual + (grounds.organisations == last.organisations)
 
     def _save(self, record: RenewalRecord) -> None:
         replace_file(self._path, encode(record))

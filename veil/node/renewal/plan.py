@@ -3,22 +3,23 @@
 A seating rule says who holds the shares. Everything else follows from the seats and from the active epoch.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from veil import __version__
 from veil.ceremony.joint.limits import DEALERS_MAX, RUNS_DEFAULT
-from veil.ceremony.keyplan import ENCODING
+from veil.ceremony.keyplan import ENCODING, KeyPlan
 from veil.errors import Refused
 from veil.fhe.encoding import Encoding
 from veil.node.epochs.quorum import hands_over
 from veil.placement.promises import OrganisationOf
+from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Address, PeerId
 from veil.wire.codec import digest
 from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, TwinKeyEpoch, allows_twins, dealers_of
 from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.key_renewal import RenewalPlan
+from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, RenewalPlan
 
 DEALERS_WANTED = 3
 """So many organisations deal, or as many as the threshold if that is more."""
@@ -70,6 +71,38 @@ def same_organisations(facts: PlanFacts) -> CommitteeSeats:
             f"{needed}: an organisation whose member has left adds a node, or the operators hold a ceremony"
         )
     return CommitteeSeats(tuple(committee), active.threshold)
+
+
+def seats_in(projection: Projection) -> tuple[PeerId, ...]:
+    """Returns the organisations' seats that are members, the oldest organisation's first."""
+    return tuple(row.seat for row in projection.organisations() if not row.witness and row.seat in projection.members())
+
+
+def oldest_organisations(seats: Sequence[PeerId]) -> CommitteeSeats:
+    """Gives a share to each of the first ``seats``, of which more than half decrypt. Raises NoPlan."""
+    if len(seats) < FOUNDERS_MIN:
+        raise NoPlan("one organisation is left, and nodes make no key that it would hold alone: invite another")
+    committee = tuple(seats[:SEATS_MAX])
+    return CommitteeSeats(committee, len(committee) // 2 + 1)
+
+
+def first_plan(wanted: KeyPlan, number: int, seats: CommitteeSeats) -> RenewalPlan:
+    """Returns the plan for a cluster without keys, with the parameters, circuits and sizes of ``wanted``."""
+    dealers = tuple(sorted(seats.committee[: max(DEALERS_WANTED, seats.threshold)]))
+    return RenewalPlan(
+        version=__version__,
+        follows=b"",
+        epoch=number,
+        mode="threshold",
+        parameters=wanted.parameters,
+        threshold=seats.threshold,
+        committee=seats.committee,
+        dealers=dealers,
+        runs=TWIN_RUNS if allows_twins(dealers, *seats) else RUNS_DEFAULT,
+        profiles=wanted.profiles,
+        candidates=wanted.candidates,
+        sizes=wanted.sizes.to_json(),
+    )
 
 
 def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> RenewalPlan:

@@ -34,7 +34,7 @@ class RenewalMachine(Protocol):
 
 
 class EpochWrites(Protocol):
-    """Makes a renewal's two writes to the registry. A call may take effect only once other nodes have made it too."""
+    """Makes a renewal's writes to the registry. A call may take effect only once other nodes have made it too."""
 
     def writers(self) -> list[PeerId]:
         """Returns the members whose calls count."""
@@ -43,3 +43,7 @@ class EpochWrites(Protocol):
     async def publish(self, epoch: KeyEpoch) -> None: ...
 
     async def activate(self, epoch: Epoch) -> None: ...
+
+    async def withdraw(self, epoch: Epoch) -> None:
+        """Retires a prepared epoch of a founded cluster."""
+        ...

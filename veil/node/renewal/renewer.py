@@ -2,34 +2,37 @@
 
 import logging
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from veil.ceremony.dealing import next_number
+from veil.ceremony.keyplan import KeyPlan, read_plan
 from veil.errors import VeilError
 from veil.fhe.encoding import parse_encoding
+from veil.manifest.bundled import bundled_plan
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.budget import WARN_PART
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.peers.member import LocalMember
 from veil.node.renewal import verdicts
 from veil.node.renewal.handover import EpochHandover
-from veil.node.renewal.plan import NoPlan, PlanFacts, next_plan
+from veil.node.renewal.plan import NoPlan, PlanFacts, first_plan, next_plan, oldest_organisations, seats_in
 from veil.node.renewal.ports import EpochWrites, OwnKeys, RenewalMachine
 from veil.node.renewal.seat import OwnSeat
 from veil.node.renewal.statuses import CommitteeStatuses, ask_committee
 from veil.placement.promises import organisation_in
 from veil.types import Digest, PeerId
 from veil.wire.codec import digest, encode
-from veil.wire.peers.key_renewal import RenewalPlan, RenewalStatus, StandingConsent
+from veil.wire.dealers import decode_epoch
+from veil.wire.peers.key_renewal import BegunRenewal, MembershipTerms, RenewalPlan, RenewalStatus, StandingConsent
 
 log = logging.getLogger(__name__)
 
 LOOK_S = 2.0
 IDLE_S = 20.0
-"""A node looks every LOOK_S while a renewal gets on, and otherwise this often."""
+"""A node looks every LOOK_S while a renewal gets on or its first keys are missing, and otherwise this often."""
 
 PATIENCE_S = 120.0
 """A wait for the same thing turns the condition False after this long. Shorter ones are part of every renewal."""
@@ -55,6 +58,7 @@ class KeyRenewer:
         self._seat = OwnSeat(member, directory, machine)
         self._handover = EpochHandover(member, writes)
         self._consent: StandingConsent | None = None
+        self._seats: tuple[PeerId, ...] = ()
         self._status = RenewalStatus(state="on")
         self._found = verdicts.not_due("this node has not read the chain yet")
         self._found_s = self._next_s = 0.0
@@ -74,9 +78,13 @@ class KeyRenewer:
         now_s = self._member.clock.monotonic_s()
         try:
             consent, self._consent = self._consent, self._consents.standing()
-            if consent == self._consent and now_s < self._next_s:
+            seats, self._seats = self._seats, seats_in(self._member.projection) if self._seat.follows_members else ()
+            is_founding = bool(self._seats) and self._member.projection.active_epoch() is None
+            if (consent, seats) == (self._consent, self._seats) and now_s < self._next_s and not is_founding:
                 return
-            found = await self._step()
+            begun, found = self._seat.ledger.begun, await self._step()
+            if is_founding and begun != self._seat.ledger.begun:
+                found = await self._step()
         except NoPlan as error:
             await self.close()
             found = verdicts.stopped(error.message)
@@ -102,47 +110,99 @@ class KeyRenewer:
             return verdicts.OFF
         if seat.ledger.follow(self._consent):
             seat.dealer.hurry()
-        keys, active = self._keys(), projection.active_epoch()
+        keys, terms = self._keys(), self._consents.membership() if self._seats else None
+        active = projection.active_epoch()
+        if active is None and terms:
+            return await self._make_first(terms)
         if keys is None or active is None or digest(keys.active) != active.digest:
             self._status = RenewalStatus(state="on")
-            return verdicts.waits("this node does not work with an active epoch (KeysReady)")
-        plan = await self._plan(keys)
+            return verdicts.waits(
+                "the keys are published, and this node has not accepted and loaded them yet (KeysReady)"
+                if active
+                else "this node does not work with an active epoch (KeysReady)"
+            )
+        return await self._follow(await self._kept_plan(active.digest) or await self._next_plan(keys), keys)
+
+    async def _make_first(self, terms: MembershipTerms) -> ConditionVerdict:
+        if len(self._seats) < terms.founders:
+            self._status = RenewalStatus(state="on")
+            await self.close()
+            fewer = f", or run `veil key renewal on --founders {len(self._seats)}` on each seat" if len(self._seats) > 1 else ""
+            return verdicts.waits(
+                f"the first keys wait for {terms.founders} organisations, and the cluster has {len(self._seats)}: invite the "
+                f"next{fewer}"
+            )
+        number, seats = next_number(self._member.projection, None), oldest_organisations(self._seats)
+        return await self._follow(await self._kept_plan(b"") or first_plan(_key_plan(terms.plan), number, seats), None)
+
+    async def _follow(self, plan: RenewalPlan, keys: OwnKeys | None) -> ConditionVerdict:
+        seat, projection = self._seat, self._member.projection
+        if held := await self._settle(plan):
+            return held
+        self._status = self._own_status(plan, keys)
+        if self._member.identity.peer_id not in plan.committee and not self._handover.is_writer:
+            if keys is None:
+                return verdicts.waits("the organisations' seats make the first keys (`veil why keys` there)")
+            return verdicts.not_due("this node has no seat in the next committee, whose members renew the keys")
+        statuses = await ask_committee(self._member.mesh, projection, plan, self._status)
+        if keys is None:
+            subject = f"the first keys ({plan.threshold} of {len(plan.committee)})"
+        elif (cause := statuses.cause(keys.active)) or projection.next_epoch():
+            subject = f"epoch {plan.epoch}{cause and f' ({cause})'}"
+        else:
+            return verdicts.not_due((absence := statuses.absence(plan.committee)) and f"a renewal would wait: {absence}")
+        found = await self._renew(statuses)
+        self._status = replace(self._status, report=seat.report(plan))
+        return found._replace(message=f"{subject}: {found.message}")
+
+    async def _settle(self, plan: RenewalPlan) -> ConditionVerdict | None:
+        """Leaves a ceremony of another plan, and consents to keys that are made. Returns what keeps the node from going on."""
+        seat = self._seat
         if (begun := seat.ledger.begun) and begun.plan != plan:
-            await seat.leave(begun, active.digest)
+            if begun.plan.follows == plan.follows and seat.is_checking(begun):
+                return verdicts.under_way("the plan has changed, and this node first checks the runs of the last ceremony")
+            await seat.leave(begun, plan)
         if (begun := seat.ledger.begun) and begun.stopped:
             return verdicts.stopped(f"epoch {begun.plan.epoch}: {begun.stopped}")
         if begun and begun.made and not seat.consent(begun):
             return verdicts.stopped(f"this node's operator has consented to another epoch {plan.epoch}: finish that rotation")
-        self._status = self._own_status(plan, keys)
-        if self._member.identity.peer_id not in plan.committee and not self._handover.is_writer:
-            return verdicts.not_due("this node has no seat in the next committee, whose members renew the keys")
-        statuses = await ask_committee(self._member.mesh, projection, plan, self._status)
-        cause = statuses.cause(keys.active)
-        if not (cause or projection.next_epoch()):
-            return verdicts.not_due((absence := statuses.absence(plan.committee)) and f"a renewal would wait: {absence}")
-        found = await self._renew(statuses)
-        self._status = replace(self._status, report=seat.report(plan))
-        return found._replace(message=f"epoch {plan.epoch}{cause and f' ({cause})'}: {found.message}")
+        return None
 
-    async def _plan(self, keys: OwnKeys) -> RenewalPlan:
-        """A published epoch keeps its plan while it has all its members. Raises NoPlan."""
+    async def _kept_plan(self, follows: bytes) -> RenewalPlan | None:
+        """Returns the plan of an epoch that has all its members, if it is published or votes for it may be on their way."""
         projection, begun = self._member.projection, self._seat.ledger.begun
-        encoding = parse_encoding(await self._member.mesh.get(Digest(keys.active.encoding)))
-        prepared, members = projection.next_epoch(), projection.members()
-        if begun and prepared and begun.made == prepared.digest and set(begun.plan.committee) <= members.keys():
-            return begun.plan
-        number = prepared.epoch if prepared else next_number(projection, None)
-        return next_plan(PlanFacts(keys.active, encoding, number, members, partial(organisation_in, projection)))
+        if not (begun and begun.made and begun.plan.follows == follows and self._are_members(begun.plan.committee)):
+            return None
+        if prepared := projection.next_epoch():
+            return begun.plan if begun.made == prepared.digest else None
+        return begun.plan if await self._awaits_votes(begun) else None
 
-    def _own_status(self, plan: RenewalPlan, keys: OwnKeys) -> RenewalStatus:
+    async def _awaits_votes(self, begun: BegunRenewal) -> bool:
+        projection, plan = self._member.projection, begun.plan
+        if not self._seats or plan.epoch != next_number(projection, None):
+            return False
+        return not (await ask_committee(self._member.mesh, projection, plan, self._status)).is_abandoned
+
+    async def _next_plan(self, keys: OwnKeys) -> RenewalPlan:
+        """Raises NoPlan."""
+        projection = self._member.projection
+        encoding = parse_encoding(await self._member.mesh.get(Digest(keys.active.encoding)))
+        number = prepared.epoch if (prepared := projection.next_epoch()) else next_number(projection, None)
+        facts = PlanFacts(keys.active, encoding, number, projection.members(), partial(organisation_in, projection))
+        return next_plan(facts, lambda _: oldest_organisations(seats_in(projection))) if self._seats else next_plan(facts)
+
+    def _are_members(self, peers: tuple[bytes, ...]) -> bool:
+        return set(peers) <= self._member.projection.members().keys()
+
+    def _own_status(self, plan: RenewalPlan, keys: OwnKeys | None) -> RenewalStatus:
         made = begun.made if (begun := self._seat.ledger.begun) else b""
-        return RenewalStatus(
-            state="on",
-            plan=digest(plan),
+        status = RenewalStatus(state="on", plan=digest(plan), report=self._seat.report(plan), made=made)
+        if keys is None:
+            return status
+        return replace(
+            status,
             usage="most" if keys.used_part >= WARN_PART else "half" if keys.used_part >= WORN_PART else "little",
             lost_share=keys.lost_share,
-            report=self._seat.report(plan),
-            made=made,
             is_prepared=keys.prepared is not None and digest(keys.prepared) == made,
         )
 
@@ -152,6 +212,8 @@ class KeyRenewer:
             return await self._seat.make(begun, statuses)
         made = begun.made if begun else statuses.made()
         if prepared and prepared.digest != made:
+            if self._seats and not self._are_members(decode_epoch(await self._member.mesh.get(prepared.digest)).committee):
+                return await self._handover.withdraw(prepared)
             return verdicts.needs_administrator(
                 "it is published, and this node does not know it as the planned one. If the operators agree to it, a holder of "
                 f"KEY_ADMIN runs `veil key activate {prepared.epoch}`, and otherwise `veil key retire {prepared.epoch}`"
@@ -161,3 +223,8 @@ class KeyRenewer:
         if not begun and self._member.identity.peer_id in statuses.plan.committee:
             return await self._seat.begin(statuses)
         return await self._handover.publish(statuses, made) if made else statuses.of_dealers()
+
+
+@cache
+def _key_plan(name: str) -> KeyPlan:
+    return read_plan(bundled_plan(name))

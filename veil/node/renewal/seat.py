@@ -17,14 +17,17 @@ from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.peers.member import LocalMember
 from veil.node.renewal import verdicts
 from veil.node.renewal.dealer import OwnDealer
-from veil.node.renewal.ledger import UNUSUAL_MAX, RenewalLedger
+from veil.node.renewal.ledger import UNUSUAL_MAX, RenewalGrounds, RenewalLedger
 from veil.node.renewal.ports import RenewalMachine
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
 from veil.types import Digest, Epoch, PeerId
-from veil.wire.dealers import decode_epoch
+from veil.wire.dealers import TWIN_RUNS, decode_epoch
 from veil.wire.peers.consents import OperatorConsent
 from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan
+
+DEALERS_STAYING_MIN = 2
+"""In a founded cluster a ceremony with runs may lose a dealer if so many stay: each has the evidence of the other."""
 
 
 class OwnSeat:
@@ -41,6 +44,11 @@ class OwnSeat:
         self._files = CeremonyFiles(directory / STATE)
         self._reported: dict[RenewalPlan, str] = {}
 
+    @property
+    def follows_members(self) -> bool:
+        """True if the operator has given the wider consent, and the cluster is a founded one."""
+        return self._consents.follows_members and self._member.projection.council() is not None
+
     def report(self, plan: RenewalPlan) -> str:
         """Returns this member's report for ``plan``; empty until it is willing to begin."""
         begun = self.ledger.begun
@@ -48,8 +56,10 @@ class OwnSeat:
 
     async def begin(self, statuses: CommitteeStatuses) -> ConditionVerdict:
         """Makes the report, and binds this member to the ceremony once all have one."""
-        plan, is_worn = statuses.plan, statuses.is_worn(self._peer)
-        if refusal := self._refusal(plan, is_worn=is_worn):
+        records = self._member.projection.organisations() if self.follows_members else ()
+        organisations = tuple(row.joined for row in records if not row.witness)
+        plan, grounds = statuses.plan, RenewalGrounds(statuses.is_worn(self._peer), organisations)
+        if refusal := self._refusal(plan, grounds):
             return verdicts.stopped(refusal)
         if lack := statuses.absence(plan.committee) or older_nodes(self._member):
             return verdicts.waits(lack)
@@ -62,7 +72,7 @@ class OwnSeat:
             return verdicts.waits(lack)
         reports = tuple(statuses.heard[peer].report for peer in plan.committee)
         shutil.rmtree(self.ledger.out, ignore_errors=True)
-        self.ledger.begin(BegunRenewal(plan=plan, reports=reports), is_worn=is_worn)
+        self.ledger.begin(BegunRenewal(plan=plan, reports=reports), grounds)
         return verdicts.under_way("all members have reported")
 
     async def make(self, begun: BegunRenewal, statuses: CommitteeStatuses) -> ConditionVerdict:
@@ -81,10 +91,15 @@ class OwnSeat:
             self._consents.put_consent(number, said := OperatorConsent(digest=begun.made, alone=False))
         return said.digest == begun.made
 
-    async def leave(self, begun: BegunRenewal, active: Digest) -> None:
+    def is_checking(self, begun: BegunRenewal) -> bool:
+        """True while the dealer works between the pick and the end of its checks. Ending it would leave all others suspect."""
+        return self.dealer.is_running and not self._suspects().isdisjoint(begun.plan.dealers)
+
+    async def leave(self, begun: BegunRenewal, present: RenewalPlan) -> None:
         """Ends a ceremony whose plan is not the present one, or stops if the next one would be a cheat's new chance."""
         await self.dealer.close()
-        if begun.plan.follows == active:
+        has_lost = self.follows_members and not set(begun.plan.dealers) <= self._member.projection.members().keys()
+        if begun.plan.follows == present.follows and not (has_lost and self._suspects().isdisjoint(present.dealers)):
             if begun.stopped:
                 return
             if self._suspects().intersection(begun.plan.dealers):
@@ -106,7 +121,7 @@ class OwnSeat:
             with suppress(NotFound, Untrusted):
                 blobs.drop(Digest(decode_epoch(blobs.read(Digest(begun.made))).evaluation_keys))
 
-    def _refusal(self, plan: RenewalPlan, *, is_worn: bool) -> str:
+    def _refusal(self, plan: RenewalPlan, grounds: RenewalGrounds) -> str:
         projection = self._member.projection
         if plan.epoch in self._consents.consents():
             path = self._consents.consent_path(Epoch(plan.epoch))
@@ -119,12 +134,15 @@ class OwnSeat:
                     f"organisation would deal. The record is in {self._directory / STATE}"
                 )
         for earlier in self.ledger.unfinished(plan):
+            staying = len(set(earlier.dealers).intersection(plan.dealers))
+            if self.follows_members and (plan.runs == TWIN_RUNS or staying >= DEALERS_STAYING_MIN):
+                continue
             if lost := ", ".join(name_in(projection, peer) for peer in earlier.dealers if peer not in plan.dealers):
                 return (
                     f"an unfinished ceremony has lost {lost}, and a new one could give a cheat another chance. Only dealers have "
                     "the evidence: ask their operators how it ended"
                 )
-        if not self.ledger.allows(plan, is_worn=is_worn):
+        if not self.ledger.allows(plan, grounds):
             return f"this node has begun {UNUSUAL_MAX} unusual ceremonies in a row"
         return ""
 

@@ -21,6 +21,8 @@ from veil.wire.policy import DECISIONS_PER_CANDIDATE, read_policy
 KEY_RENEWAL = "key-renewal/1"
 DEADLINE_S = 3.0
 
+_OTHER_PLAN = "has another plan (it needs the same release and active epoch)"
+
 
 def name_in(projection: Projection, peer: bytes) -> str:
     row = projection.node(PeerId(peer))
@@ -35,6 +37,11 @@ class CommitteeStatuses:
     plan: RenewalPlan
     heard: Mapping[bytes, RenewalStatus]
     absent: Mapping[bytes, str]
+
+    @property
+    def is_abandoned(self) -> bool:
+        """True if a member works on another plan."""
+        return _OTHER_PLAN in self.absent.values()
 
     def absence(self, peers: Iterable[bytes]) -> str:
         """Says which of ``peers`` do not work on the plan, and why; empty if all do."""
@@ -100,7 +107,9 @@ async def ask_committee(mesh: Mesh, projection: Projection, plan: RenewalPlan, o
             return "has no standing consent (`veil key renewal on` there)"
         if status.state == "stopped":
             return "needs its operator (`veil why keys` there)"
-        return status if status.plan == digest(plan) else "has another plan (it needs the same release and active epoch)"
+        if not status.plan:
+            return "is not ready (`veil why keys` there)"
+        return status if status.plan == digest(plan) else _OTHER_PLAN
 
     found = dict(zip(plan.committee, await asyncio.gather(*(ask(PeerId(peer)) for peer in plan.committee)), strict=True))
     heard = {peer: one for peer, one in found.items() if isinstance(one, RenewalStatus)}

@@ -11,6 +11,10 @@ from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 REPORT_MAX = 2048
 """A class report with eight classes takes under half of this, as text."""
 
+FOUNDERS_MIN = 2
+SEATS_MAX = 5
+"""In a founded cluster at most this many organisations hold a share."""
+
 Usage = Literal["little", "half", "most"]
 """How much of an epoch's decisions a member has counted. Any node may ask, so it is coarse."""
 
@@ -21,7 +25,7 @@ class RenewalPlan(Message, frozen=True, tag="veil/renewal-plan.1"):
     version: str
     """The release, which decides the circuits and the ceremony's protocol."""
     follows: OptionalDigest
-    """The active epoch."""
+    """The active epoch; empty for a cluster's first keys."""
     epoch: UInt
     mode: Literal["threshold", "designated"]
     parameters: Literal["plain", "flooded"]
@@ -59,6 +63,15 @@ class StandingConsent(Message, frozen=True, tag="veil/standing-consent.1"):
     """Differs each time, so that the node sees when its operator has agreed again."""
 
 
+class MembershipTerms(Message, frozen=True, tag="veil/membership-terms.1"):
+    """Widens a standing consent: the committee follows the organisations of a founded cluster."""
+
+    plan: Literal["small", "standard"]
+    """The key plan that gives the first epoch its sizes, circuits and parameters."""
+    founders: Annotated[int, Meta(ge=FOUNDERS_MIN, le=SEATS_MAX)]
+    """The first epoch waits for this many organisations."""
+
+
 class BegunRenewal(Message, frozen=True, tag="veil/begun-renewal.1"):
     """Records the ceremony that a member takes part in, so that it resumes on the same terms."""
 
@@ -82,6 +95,8 @@ class RenewalRecord(Message, frozen=True, tag="veil/renewal-record.1"):
     """The epoch that was active when it began the last one."""
     begun_at: UInt = 0
     """When that was, in Unix time."""
+    organisations: tuple[UInt, ...] = ()
+    """The numbers of a founded cluster's organisations at that time."""
     begun: BegunRenewal | None = None
     unfinished: tuple[RenewalPlan, ...] = ()
     """The ceremonies with runs for which it has given its report since it last saw keys made; one for each set of dealers."""

@@ -67,6 +67,7 @@ class PlannedMathematics(ToyMathematics):
         material = dataclasses.replace(
             keys.material,
             epoch=Epoch(self.plan.epoch),
+            parameters=self.plan.parameters,
             members=members,
             threshold=self.plan.threshold,
             encoding=MATERIAL.encoding,
@@ -112,7 +113,7 @@ class RenewingNode(SeatedDealer):
             on_accepted=lambda: None,
         )
         member = LocalMember(self.identity, projection.cluster, self.mesh, projection, self.cluster.clock)
-        self.renewer = KeyRenewer(member, self.directory, keys=self._keys, machine=self, writes=self.cluster)
+        self.renewer = KeyRenewer(member, self.directory, keys=self._keys, machine=self, writes=self.cluster.writes_of(self))
         self.mesh.serve(KEY_RENEWAL, self._serve)
 
     async def stop(self) -> None:
@@ -127,9 +128,11 @@ class RenewingNode(SeatedDealer):
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         return encode(self.lies(peer, decode(await self.renewer.serve(peer, payload), RenewalStatus)))
 
-    def _keys(self) -> OwnKeys:
+    def _keys(self) -> OwnKeys | None:
         rows = self.cluster.projection.active_epoch(), self.cluster.projection.next_epoch()
         active, prepared = (self.cluster.epochs[row.epoch] if row and self.gate.admits(row) else None for row in rows)
+        if self.consents.follows_members and not self.consents.accepted():
+            return None
         assert active is not None, "placement would pause: this node has not accepted the active epoch"
         return OwnKeys(active, self.used.get(active.epoch, 0), active.epoch in self.lost, prepared if self.prepares else None)
 
@@ -186,7 +189,7 @@ class RenewingCluster:
 
     @property
     def active(self) -> int:
-        return min(row.epoch for row in self.projection.epochs() if row.active)
+        return min((row.epoch for row in self.projection.epochs() if row.active), default=0)
 
     async def found(self, committee: str = "abc", threshold: int = 2) -> list[RenewingNode]:
         """Starts a node of its own organisation for each member of a first epoch."""
@@ -227,6 +230,9 @@ class RenewingCluster:
         before = self.active
         await self.until(lambda: self.active > before)
         return self.epochs[self.active]
+
+    def writes_of(self, node: RenewingNode) -> Any:
+        return self
 
     def writers(self) -> list[PeerId]:
         return list(peers(self.administrators))

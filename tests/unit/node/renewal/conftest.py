@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.node.renewal.cluster import RenewingCluster
+from tests.unit.node.renewal.founded import FoundedCluster
 
 
 @pytest.fixture
@@ -15,3 +16,10 @@ async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncItera
     yield made
     for node in made.dealers:
         await node.stop()
+
+
+@pytest.fixture
+def founded(cluster: RenewingCluster) -> FoundedCluster:
+    made = FoundedCluster(cluster.directory)
+    made.nodes = cluster.nodes  # which are stopped afterwards
+    return made
