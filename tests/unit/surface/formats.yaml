@@ -224,6 +224,7 @@ messages:
     veil/renewal-plan.1: "0.8.0"
     veil/renewal-status.1: "0.8.0"
     veil/standing-consent.1: "0.8.0"
+    veil/membership-terms.1: "0.8.0"
     veil/begun-renewal.1: "0.8.0"
     veil/renewal-record.1: "0.8.0"
     veil/mark-down-question.1: "8b70e16"
