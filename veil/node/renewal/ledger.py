@@ -2,9 +2,11 @@
 
 One member's word is enough for a ceremony, since no other can see that a share is lost. So is a departure, which an administrator
 can cause. A ceremony is therefore *unusual* unless it is the first for keys that are known to be worn, REST_S after the last one.
+The first one after a founded cluster's organisations have changed is not counted: a majority admits each, and each leaves once.
 """
 
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -12,6 +14,7 @@ from veil.durable import replace_file
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.types import Clock
 from veil.wire.codec import decode, encode
+from veil.wire.dealers import TWIN_RUNS
 from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan, RenewalRecord, StandingConsent
 from veil.wire.policy import DAY_S
 
@@ -21,6 +24,14 @@ UNUSUAL_MAX = 3
 """How many unusual ceremonies in a row a member begins."""
 
 REST_S = DAY_S
+
+
+class RenewalGrounds(NamedTuple):
+    """Holds what decides whether a ceremony is unusual."""
+
+    is_worn: bool
+    organisations: tuple[int, ...]
+    """The organisations' numbers of joining, where the keys follow them."""
 
 
 class RenewalLedger:
@@ -46,24 +57,35 @@ class RenewalLedger:
         if self._record.nonce == consent.nonce:
             return False
         begun = replace(self.begun, starts=0) if self.begun and not self.begun.stopped else None
-        self._save(RenewalRecord(nonce=consent.nonce, begun=begun))
+        self._save(RenewalRecord(nonce=consent.nonce, begun=begun, unfinished=self._record.unfinished if begun else ()))
         return True
 
-    def allows(self, plan: RenewalPlan, *, is_worn: bool) -> bool:
+    def allows(self, plan: RenewalPlan, grounds: RenewalGrounds) -> bool:
         """True if the member may begin the ceremony."""
-        return self._unusual_with(plan, is_worn) <= UNUSUAL_MAX
+        return self._unusual_with(plan, grounds) <= UNUSUAL_MAX
 
-    def begin(self, begun: BegunRenewal, *, is_worn: bool) -> None:
-        unusual, now = self._unusual_with(begun.plan, is_worn), int(self._clock.now_s())
-        self._save(replace(self._record, unusual=unusual, followed=begun.plan.follows, begun_at=now, begun=begun))
+    def begin(self, begun: BegunRenewal, grounds: RenewalGrounds) -> None:
+        unusual, now = self._unusual_with(begun.plan, grounds), int(self._clock.now_s())
+        counted = replace(self._record, unusual=unusual, organisations=grounds.organisations)
+        self._save(replace(counted, followed=begun.plan.follows, begun_at=now, begun=begun))
 
     def update(self, begun: BegunRenewal | None) -> None:
-        self._save(replace(self._record, begun=begun))
+        self._save(replace(self._record, begun=begun, unfinished=() if begun and begun.made else self._record.unfinished))
 
-    def _unusual_with(self, plan: RenewalPlan, is_worn: bool) -> int:
+    def unfinished(self, plan: RenewalPlan) -> tuple[RenewalPlan, ...]:
+        """Returns the ceremonies under the same active epoch in which a cheat may have had its chance."""
+        return tuple(one for one in self._record.unfinished if one.follows == plan.follows)
+
+    def note_report(self, plan: RenewalPlan) -> None:
+        """Records that the dealers can begin. A cheat can hide from this member that they do."""
+        earlier = self.unfinished(plan)
+        if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(one.dealers != plan.dealers for one in earlier):
+            self._save(replace(self._record, unfinished=(*earlier, plan)))
+
+    def _unusual_with(self, plan: RenewalPlan, grounds: RenewalGrounds) -> int:
         last = self._record
-        is_usual = is_worn and plan.follows != last.followed and self._clock.now_s() >= last.begun_at + REST_S
-        return 0 if is_usual else last.unusual + 1
+        is_usual = grounds.is_worn and plan.follows != last.followed and self._clock.now_s() >= last.begun_at + REST_S
+        return 0 if is_usual else last.unusual + (grounds.organisations == last.organisations)
 
     def _save(self, record: RenewalRecord) -> None:
         replace_file(self._path, encode(record))
