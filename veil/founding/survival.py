@@ -24,7 +24,7 @@ def survival(validators: int | None, members: int, threshold: int) -> list[str]:
         said.append("while a validator is off, the chain stops: nothing can be applied, and no replica moves")
     if members and members == threshold:
         said.append("while a holder of a key share is off, nothing is placed")
-    return ["no fault yet", *said]
+    return ["not yet the loss of a machine", *said]
 
 
 def witness_advice(validators: int | None) -> list[str]:

@@ -11,5 +11,5 @@ from veil.founding.survival import spare_machines, survival, witness_advice
 )
 def test_the_weaker_part_counts(validators: int | None, members: int, threshold: int, spare: int) -> None:
     assert spare_machines(validators, members, threshold) == spare
-    assert survival(validators, members, threshold)[0].startswith("the loss of" if spare else "no fault")
+    assert survival(validators, members, threshold)[0].startswith("the loss of" if spare else "not yet")
     assert bool(witness_advice(validators)) == (validators == 3)

@@ -1,12 +1,12 @@
 """Implements `veil approve`: a member votes for a joiner whose six words it has heard."""
 
-import asyncio
 from pathlib import Path
 
 import click
 
 from veil.cli.examples import examples
 from veil.cli.founding.questions import answer, directory_option
+from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.output import dump, progress
 from veil.cli.registry.administration import output_option
 from veil.errors import NotFound, Untrusted
@@ -24,6 +24,7 @@ GAINS = {
 @click.option("--words", help="the six words that the joiner reads out")
 @directory_option
 @output_option
+@file_errors()
 def approve(name: str | None, words: str | None, directory: Path, output: str) -> None:
     """Approve the request of NAME to join. Without NAME, list the open invitations.
 
@@ -35,9 +36,9 @@ def approve(name: str | None, words: str | None, directory: Path, output: str) -
     if name is None:
         if words:
             raise click.UsageError("--words needs the NAME of the joiner.")
-        asyncio.run(print_invitations(directory, output))
+        run_interruptibly(print_invitations(directory, output))
         return
-    fields = asyncio.run(_approve(directory, name, words))
+    fields = run_interruptibly(_approve(directory, name, words))
     if output == "json":
         click.echo(dump(fields, "json"))
     elif fields["state"] == "Admitted":

@@ -1,6 +1,5 @@
 """Implements `veil found`: this machine becomes the first member of a new cluster."""
 
-import asyncio
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -9,6 +8,7 @@ import click
 
 from veil.cli.examples import examples
 from veil.cli.founding.questions import answer, ask_address, ask_share, machine_options, refuse_changes
+from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.registry.administration import output_option
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ SIZES = "small for nodes of up to 8 cores, standard for up to 64"
 @click.option("--plan", type=PLANS, help=f"the sizes of the keys: {SIZES} (default: standard)")
 @machine_options
 @output_option
+@file_errors()
 def found(
     cluster: str | None,
     organisation: str | None,
@@ -74,7 +75,7 @@ def found(
         "--rpc": (rpc, answers.rpc),
     }
     refuse_changes(directory, given)
-    asyncio.run(_found(NewMachine(directory, answers, no_systemd=no_systemd)))
+    run_interruptibly(_found(NewMachine(directory, answers, no_systemd=no_systemd)))
     print_report(directory, output)
 
 

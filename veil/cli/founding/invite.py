@@ -1,6 +1,5 @@
 """Implements `veil invite`: a member opens an invitation, and gets the line to send."""
 
-import asyncio
 import os
 import time
 from pathlib import Path
@@ -11,6 +10,7 @@ import click
 from veil.cli.connection import parse_duration
 from veil.cli.examples import examples
 from veil.cli.founding.questions import directory_option
+from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.output import dump, progress
 from veil.cli.registry.administration import output_option
 from veil.errors import ConfigInvalid, Conflict, NotFound
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 @click.option("--revoke", is_flag=True, help="end your invitation of NAME")
 @directory_option
 @output_option
+@file_errors()
 def invite(
     name: str | None, node: bool, witness: bool, expires: str, lists: bool, revoke: bool, directory: Path, output: str
 ) -> None:
@@ -43,14 +44,14 @@ def invite(
     if node + witness + lists + revoke > 1 or bool(name) == lists:
         raise click.UsageError("Give a NAME with at most one of --node, --witness and --revoke, or give only --list.")
     if name is None:
-        asyncio.run(print_invitations(directory, output))
+        run_interruptibly(print_invitations(directory, output))
     elif revoke:
-        asyncio.run(_revoke(directory, name))
+        run_interruptibly(_revoke(directory, name))
         click.echo(dump({"name": name, "state": "Revoked"}, "json") if output == "json" else f"invitation/{name} revoked")
     else:
         kind, expiry_s = "node" if node else "witness" if witness else "organisation", time.time() + parse_duration(expires)
         with progress(f"inviting {name}"):
-            line = asyncio.run(_invite(directory, name, kind, int(expiry_s)))
+            line = run_interruptibly(_invite(directory, name, kind, int(expiry_s)))
         fields = {"name": name, "kind": kind, "invitation": line.text, "expires": rfc3339(line.expiry_s)}
         click.echo(dump(fields, "json") if output == "json" else f"veil join {line.text}")
         click.echo(

@@ -1,6 +1,5 @@
 """Implements `veil join`: an invited machine asks, waits for the members' approvals, and becomes a member."""
 
-import asyncio
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -9,6 +8,7 @@ import click
 
 from veil.cli.examples import examples
 from veil.cli.founding.questions import answer, ask_address, ask_share, is_attended, machine_options, refuse_changes
+from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.registry.administration import output_option
 from veil.errors import ConfigInvalid, DigestMismatch, Refused
 from veil.types import Address, PeerId, rfc3339
@@ -27,6 +27,7 @@ CONFIRM = "Has a member whom you know told you by telephone that the six words m
 @click.option("--yes", is_flag=True, help="do not ask whether the words matched: you trust the way by which the invitation came")
 @machine_options
 @output_option
+@file_errors()
 def join(
     invitation: tuple[str, ...],
     yes: bool,
@@ -67,7 +68,7 @@ def join(
     refuse_changes(directory, given)
     if not (yes or is_attended() or answers.organisation):
         raise ConfigInvalid("there is no terminal on which to confirm the six words", hint="use a terminal, or give --yes")
-    asyncio.run(_join(NewMachine(directory, answers, no_systemd=no_systemd), answers.line, is_confirmed=yes))
+    run_interruptibly(_join(NewMachine(directory, answers, no_systemd=no_systemd), answers.line, is_confirmed=yes))
     print_report(directory, output)
 
 

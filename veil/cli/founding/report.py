@@ -17,6 +17,7 @@ from veil.founding.answers import members_answers, read_answers
 from veil.founding.survival import TWO_ORGANISATIONS, spare_machines, survival, witness_advice
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.status import chain_status
+from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Obj
 
 NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")
@@ -29,7 +30,8 @@ async def cluster_report(directory: Path) -> Obj:
     has_node, has_chain = (directory / ENV_FILE).exists(), ChainFiles(directory).genesis.exists()
     if not (has_node or has_chain):
         raise ConfigInvalid(f"there is no node in {directory}", hint="name it with --dir, or run `veil found` or `veil join`")
-    report: Obj = {"cluster": answers.charter.cluster if answers else "", "founders": answers.charter.founders if answers else 0}
+    terms = ConsentFiles(directory).membership()
+    report: Obj = {"cluster": answers.charter.cluster if answers else "", "founders": terms.founders if terms else 0}
     report |= {
         "organisations": [],
         "witnesses": [],

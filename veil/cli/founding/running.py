@@ -1,0 +1,28 @@
+"""Runs the work of a founding command."""
+
+import asyncio
+from collections.abc import Awaitable, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from veil.errors import StorageUnavailable
+
+T = TypeVar("T")
+
+
+def run_interruptibly(work: Awaitable[T]) -> T:
+    """The first Ctrl-C ends it, also at a question. Under ``asyncio.run`` that would only cancel the next ``await``."""
+    with asyncio.Runner() as runner:
+        return runner.get_loop().run_until_complete(work)
+
+
+@contextmanager
+def file_errors() -> Iterator[None]:
+    """Turns the failure of a file into an error with a hint. It also decorates a command."""
+    try:
+        yield
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        hint = "run the command as root" if isinstance(error, PermissionError) else "mend that, and run the command again"
+        raise StorageUnavailable(f"{error.filename or 'a file'}: {error.strerror}", hint=hint) from error
