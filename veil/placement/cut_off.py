@@ -34,6 +34,12 @@ class CutOff:
             self._asked_s, self._answer = now, self._look(now)
         return self._answer
 
+    def is_left_alone(self) -> bool:
+        """True if the cluster's only other node is silent, and can decide nothing without this one. SWIM never calls it dead."""
+        if self() or len(self._silent_s) != 1 or self._asked_s - min(self._silent_s.values()) < self._patience_s:
+            return False
+        return {member.peer for member in self._mesh.members()} == {self._mesh.peer_id, *self._silent_s}
+
     def _look(self, now: float) -> bool:
         epoch, members = self._view.key_epoch(), self._mesh.members()
         if epoch is None:

@@ -32,6 +32,8 @@ class Local:
     traits: Traits = field(default_factory=Traits)
     cut_off: Callable[[], bool] = lambda: False
     """True if the committee may decide without anybody whom this node sees (:mod:`veil.placement.cut_off`)."""
+    is_left_alone: Callable[[], bool] = lambda: False
+    """True if the cluster's only other node is silent, and can decide nothing without this one."""
     epoch: EpochParts | None = None
     """The key epoch that new rounds are of."""
     last_epoch: EpochParts | None = None

@@ -134,6 +134,7 @@ class PlacementService:
         self._chain = chain
         self._binding_callbacks: list[Callable[[], None]] = []
         self._coordination_callbacks: list[Callable[[], None]] = []
+        cut_off = CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4)
         self._local = Local(
             identity=node.identity,
             cluster=node.cluster,
@@ -144,7 +145,8 @@ class PlacementService:
             settings=node.settings,
             traits=node.traits,
             next_epoch=node.next_epoch,
-            cut_off=CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4),
+            cut_off=cut_off,
+            is_left_alone=cut_off.is_left_alone,
         )
         self._stirred_s = self._local.now()
         self._expected_s = float("-inf")

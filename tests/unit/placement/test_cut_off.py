@@ -53,3 +53,19 @@ def test_without_a_key_epoch_anybody_may_decide(seen):
     assert cut_off()
     mesh.states = {mesh.peer_id: PeerState.ALIVE}
     assert not later(clock, 1, cut_off)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "committee", "threshold", "is_alone"),
+    [(2, (0, 1), 2, True), (2, (1,), 1, False), (2, (0,), 1, False), (3, (0, 1), 2, False)],
+)
+def test_one_of_two_is_left_alone_only_where_both_decide_together(nodes, committee, threshold, is_alone):
+    peers = [identity_of(number).peer_id for number in range(nodes)]
+    mesh, clock = Mesh(peers), HandClock(1_000_000.0)
+    view = StaticView(peers, key_epoch=key_epoch_of([peers[number] for number in committee], threshold))
+    asked = CutOff(mesh, view, clock, patience_s=PATIENCE_S).is_left_alone
+    mesh.states[peers[1]] = PeerState.SUSPECT
+    assert not later(clock, PATIENCE_S - 1, asked), "a busy moment"
+    assert later(clock, 1, asked) == is_alone
+    mesh.states[peers[1]] = PeerState.ALIVE
+    assert not later(clock, 1, asked)

@@ -149,7 +149,8 @@ class Shards:
                 watch.hindered_since_s = float("inf")
                 watch.heard_since_s = max(watch.heard_since_s, now)
         self._roll.look(cut_off=cut_off)
-        gone = {peer for above in self._above.values() for peer in above if self.local.liveness.gone(peer)}
+        is_alone = self.local.is_left_alone()
+        gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.liveness.gone(peer)}
         self._gone_since_s = {peer: self._gone_since_s.get(peer, now) for peer in gone}
         for shard, watch in self._watches.items():
             acts = shard in self._above and self._should_act(self._above[shard], now)

@@ -17,8 +17,10 @@ from veil.services.supervisor import CarrierSupervisor
 from veil.types import Address
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import Envelope, object_id
-from veil.wire.peers.services import ServicesAnswer, ServicesQuestion
+from veil.wire.peers.services import ServicesAnswer, ServicesQuestion, ServiceTicket
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.policy import DAY_S
+from veil.wire.signed import Signed
 
 pytestmark = pytest.mark.looptime
 
@@ -53,6 +55,23 @@ async def test_a_node_learns_where_the_others_of_its_namespace_are(scene: Scene)
     assert state.spaces[0].ticket
     assert [(one.peer, one.hosts, one.port) for one in state.doors] == [(world.identity.peer_id, ("10.0.0.1",), 4002)]
     assert set(state.addresses) == {"default/hello", "default/hello/hello-0", "default/hello/hello-1"}
+
+
+@pytest.mark.parametrize("home", [PeerState.ALIVE, PeerState.DEAD])
+async def test_names_outlast_days_without_a_block_and_tickets_need_only_a_home_node(scene: Scene, home: PeerState) -> None:
+    assert scene.far._carrier is not None
+    scene.far._carrier.tell([WEB])
+    await scene.far.sync()
+    before = scene.state()
+    scene.world.network.set_state(scene.world.identity.peer_id, home)
+    await asyncio.sleep(3 * DAY_S)
+    scene.ready(0, scene.world.other.peer_id)
+    await scene.far.sync()
+    after = scene.state()
+    assert before.services
+    assert (after.services, after.addresses) == (before.services, before.addresses)
+    ticket = decode(decode(after.spaces[0].ticket, Signed).body, ServiceTicket)
+    assert (ticket.until_s > scene.far._clock.now_s()) == (home is PeerState.ALIVE)
 
 
 async def test_a_node_that_lets_nobody_in_is_named_until_it_does(scene: Scene) -> None:

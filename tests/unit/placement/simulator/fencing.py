@@ -53,6 +53,7 @@ class FencedWorld(World):
 
     def prepare(self, node):
         node.core.local.cut_off = lambda: self.is_cut_off(node)
+        node.core.local.is_left_alone = lambda: self.is_left_alone(node)
         self.break_it(node)
 
     # what a test does
@@ -165,6 +166,9 @@ class FencedWorld(World):
             return True
         committee = [self.by_peer[peer] for peer in self.key_epoch.committee]
         return sum(not self.reaches(node, member) for member in committee) >= self.key_epoch.threshold
+
+    def is_left_alone(self, node):
+        return len(self.nodes) == self.key_epoch.threshold == 2 and not self.reaches(node, self.nodes[1 - node.number])
 
     def see(self, node, dead):
         """As SWIM: somebody is dead when a majority, or three, of the nodes say so that hear each other."""
