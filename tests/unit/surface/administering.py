@@ -98,6 +98,13 @@ class _Registry(FakeChain):
     endpoints = Mock(complaints=["an endpoint lags"])
     sender = Mock()
 
+    async def council(self) -> None:
+        """An administrator runs it."""
+
+    async def read_newer(self, function: str) -> tuple[list[Address], list[object]]:
+        assert function == "organisations", function
+        return [], []
+
     async def read(self, function: str, *arguments: PeerId) -> Any:
         if function == "paused":
             return self.ledger.paused
