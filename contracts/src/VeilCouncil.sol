@@ -25,7 +25,7 @@ contract VeilCouncil is Invitations {
     constructor(VeilRegistryOrganisations registry) Ballots(registry) {}
 
     /// @notice Vote for a call, as an organisation's key or seat. The vote that makes a majority also makes the call, and fails
-    /// if that fails. Voting again renews the vote and counts anew.
+    /// if that fails. Voting again renews the vote and repeats the count.
     /// @param round how often this call was made before, so that a late vote does not count towards a repetition
     function vote(address target, bytes calldata data, uint256 round) external {
         // Only an invitation has the consent of the account and of the organisation that it joins.

@@ -20,7 +20,7 @@ def test_slots_are_those_of_their_namespaces() -> None:
     """ERC-7201, which the compiler does not check."""
     source = (ROOT / "contracts" / "src" / "Storage.sol").read_text()
     slots = dict(re.findall(r"bytes32 constant (\w+)_SLOT = 0x([0-9a-f]{64});", source))
-    assert len(slots) == 9
+    assert len(slots) == 10
     for name, slot in slots.items():
         number = int.from_bytes(keccak(b"veil." + name.lower().encode()), "big") - 1
         assert int(slot, 16) == int.from_bytes(keccak(number.to_bytes(32, "big")), "big") & ~0xFF, name
