@@ -1,4 +1,4 @@
-"""A second machine gets no block until it is admitted, then validates, and is cut off when it is expelled."""
+"""A second machine gets no block until it is admitted, validates, outlives a crash of both, and is cut off when it is expelled."""
 
 import json
 from pathlib import Path
@@ -26,9 +26,11 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
         assert "needs 2 of 2; the chain stops if one more fails" in await veil_chain(witness, "status")
         assert "has signed" in await veil_chain(alpha, "recover", tmp_path / "file", "--without", "witness", exit_code=1)
 
-        witness.kill()
-        witness.start()
-        await witness.until(lambda _: witness.log.read_text().count("ready to sign") > 1)
+        for machine in (alpha, witness):
+            machine.kill()
+            machine.start()
+        for machine in (alpha, witness):
+            await machine.until(lambda _, log=machine.log: log.read_text().count("ready to sign") > 1)
         await alpha.write("after-a-crash")
         await level(alpha, witness)
 

@@ -97,7 +97,7 @@ async def _answer(application: AbciApplication, kind: int, request: dict[int, li
 
 def _fields(message: bytes) -> dict[int, list[Any]]:
     found = defaultdict(list)
-    for field in UnknownFieldSet(Empty.FromString(message)):
+    for field in UnknownFieldSet(Empty.FromString(message)):  # type: ignore[attr-defined]
         found[field.field_number].append(field.data)
     return found
 
