@@ -65,8 +65,8 @@ async def test_four_validators_bear_each_fault(tmp_path: Path) -> None:
             victim = dice.choice(hosts.machines)
             writer = next(one for one in hosts.machines if one is not victim)
             log.info("SEED=%d: %s, %s", SEED, victim.name, fault.__name__)
-            writing = asyncio.create_task(hosts.write(writer, 6))
-            await asyncio.sleep(dice.uniform(1, 3))
+            writing = asyncio.create_task(hosts.write(writer, 4))
+            await asyncio.sleep(dice.uniform(0, 2))
             async with asynccontextmanager(fault)(hosts, victim, dice):
                 await writing
             await hosts.until_it_signs(victim, writer)

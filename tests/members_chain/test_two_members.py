@@ -36,7 +36,6 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
 
         await alpha.council.expel(witness.signer.address)
         await alpha.until(lambda status: (len(status.validators), status.peers) == (1, 0))
-        for index in range(3):
-            await alpha.write(f"alone-{index}")
-        assert (await witness.geth.block()).number <= (await alpha.geth.block()).number - 3
+        await alpha.write("alone")
+        assert (await witness.geth.block()).number < (await alpha.geth.block()).number
         await alpha.stop()

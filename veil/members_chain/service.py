@@ -19,7 +19,7 @@ from veil.members_chain.application import ChainApplication
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.last_signed import ListeningPeriod, move_up
 from veil.members_chain.mempool import TransactionCarrier
-from veil.members_chain.programs import abci, comet_setup, geth_setup
+from veil.members_chain.programs import abci, comet_log, comet_setup, geth_setup
 from veil.members_chain.programs.children import running, until_it_answers
 from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.comet_setup import BlockPace
@@ -98,6 +98,7 @@ class ChainService:
         application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
         arguments = comet_setup.configure(self._files, self._genesis, self._pace, signs=signs)
         move_up(self._files.last_signed(self._genesis))
+        comet_log.drop_torn_record(self._files.consensus(self._genesis))
         async with abci.serving(self._files.abci_socket, application), running("cometbft", arguments, self._files.root) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             if not self._is_serving:  # only now has geth all blocks again that it had before a crash
@@ -124,7 +125,7 @@ class ChainService:
     async def _watch(self, application: ChainApplication) -> None:
         while True:
             self._check_room()
-            comet_setup.drop_old_logs(self._files, self._genesis)
+            comet_log.drop_old_files(self._files.consensus(self._genesis))
             if self._files.read_genesis() != self._genesis:
                 raise _Restart("the organisations have recovered the chain")
             members = application.member_ids if await self._is_current(application) else None

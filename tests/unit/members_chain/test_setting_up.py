@@ -12,7 +12,7 @@ from veil.errors import ConfigInvalid, Conflict, DigestMismatch, WireInvalid
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.founding import make_genesis, prepare
 from veil.members_chain.programs import install
-from veil.members_chain.programs.comet_setup import drop_old_logs
+from veil.members_chain.programs.comet_log import drop_old_files, drop_torn_record
 from veil.members_chain.rules.genesis import Genesis
 
 REGISTRY = "0x" + "11" * 20
@@ -35,12 +35,20 @@ def test_a_directory_keeps_its_chain_and_its_peers(tmp_path: Path) -> None:
 
 
 def test_the_newest_files_of_the_write_ahead_log_stay(tmp_path: Path) -> None:
-    files, genesis = ChainFiles(tmp_path), make_genesis(tmp_path, "ours", REGISTRY, [])
-    (folder := files.consensus(genesis) / "data" / "cs.wal").mkdir(parents=True)
+    (folder := tmp_path / "data" / "cs.wal").mkdir(parents=True)
     for name in ("wal", "wal.998", "wal.999", "wal.1000"):
         (folder / name).touch()
-    drop_old_logs(files, genesis)
+    drop_old_files(tmp_path)
     assert {one.name for one in folder.iterdir()} == {"wal", "wal.999", "wal.1000"}
+
+
+def test_only_a_torn_record_leaves_the_write_ahead_log(tmp_path: Path) -> None:
+    (path := tmp_path / "data" / "cs.wal" / "wal").parent.mkdir(parents=True)
+    record = b"sum!\0\0\0\4vote"
+    for written in range(len(record)):
+        path.write_bytes(record * 2 + record[:written])
+        drop_torn_record(tmp_path)
+        assert path.read_bytes() == record * 2
 
 
 def test_a_module_with_another_checksum_is_not_built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

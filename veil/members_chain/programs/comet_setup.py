@@ -57,13 +57,6 @@ def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, *, signs: bo
     return ["start", "--home", str(home)]
 
 
-def drop_old_logs(files: ChainFiles, genesis: Genesis) -> None:
-    """Deletes all but two full files of the write-ahead log. CometBFT keeps a gigabyte, and reads only the last height."""
-    full = (files.consensus(genesis) / "data" / "cs.wal").glob("wal.[0-9]*")
-    for path in sorted(full, key=lambda one: (len(one.name), one.name))[:-2]:
-        path.unlink(missing_ok=True)
-
-
 def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str, Any]:
     address = files.read_address()
     return {

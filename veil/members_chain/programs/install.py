@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from veil import subprocesses
+from veil.child import OUTSIDE, environment
 from veil.durable import replacing
 from veil.errors import ConfigInvalid, DigestMismatch, Unavailable
 
@@ -86,7 +87,8 @@ def _build(name: str, target: Path) -> None:
 
 
 def _go(folder: str, *arguments: str) -> str:
-    done = subprocesses.run(["go", *arguments], env={**os.environ, "GOWORK": "off"}, cwd=folder, capture_output=True, text=True)
+    variables = environment(*OUTSIDE, "HOME", "TMPDIR", *(name for name in os.environ if name.startswith(("GO", "CGO_", "XDG_"))))
+    done = subprocesses.run(["go", *arguments], env=variables | {"GOWORK": "off"}, cwd=folder, capture_output=True, text=True)
     if done.returncode:
         raise Unavailable(f"`go {arguments[0]}` failed: {(done.stderr or done.stdout).strip()[-1000:]}", hint=GO_HINT)
     return str(done.stdout)
