@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.founded import Founded, founded_on
+from tests.integration.chain.organisations.founded import Founded, founded_on
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.organisations.requests import JoinKind
 from veil.config import write_settings

@@ -50,7 +50,7 @@ class Invitation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Tally:
+class CallVotes:
     """Says which organisations vote for a call now. ``round`` is how often the council has made it."""
 
     call: ContractCall
@@ -145,11 +145,11 @@ class Council:
     def registry_call(self, function: str, *args: Any) -> ContractCall:
         return ContractCall(self._chain.registry, self._chain.encode(function, *args))
 
-    async def expel(self, organisation: Address) -> Tally:
+    async def expel(self, organisation: Address) -> CallVotes:
         """Votes for the expulsion of an organisation or a witness."""
         return await self.vote(self.registry_call("expel", organisation))
 
-    async def vote(self, call: ContractCall) -> Tally:
+    async def vote(self, call: ContractCall) -> CallVotes:
         """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just made it."""
         before = await self.tally(call)
         gas = await self.estimate(self.address, call)
@@ -160,11 +160,11 @@ class Council:
     async def withdraw_vote(self, call: ContractCall) -> None:
         await self._send("withdrawVote", call_id(call))
 
-    async def tally(self, call: ContractCall) -> Tally:
+    async def tally(self, call: ContractCall) -> CallVotes:
         votes, needed, made = await self._contract.read("votesFor", call_id(call))
-        return Tally(call=call, votes=await self._ids(votes), needed=needed, round=made)
+        return CallVotes(call=call, votes=await self._ids(votes), needed=needed, round=made)
 
-    async def tallies(self) -> list[Tally]:
+    async def tallies(self) -> list[CallVotes]:
         """Returns the calls that have votes now, oldest first."""
         reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
         voted = await reader.between(self._chain.deploy_block, await reader.newest_block())

@@ -2,7 +2,7 @@
 
 from veil.chain.client import RegistryChain
 from veil.chain.governance.timelock import ContractCall
-from veil.chain.organisations.council import Council, Tally, council_of
+from veil.chain.organisations.council import CallVotes, Council, council_of
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Forbidden
 from veil.types import Address
@@ -11,7 +11,7 @@ from veil.types import Address
 class VotesMissing(Exception):
     """The vote counts, and the call is not made yet. It is no error: it ends a command that has nothing else to do."""
 
-    def __init__(self, tally: Tally) -> None:
+    def __init__(self, tally: CallVotes) -> None:
         super().__init__(f"{len(tally.votes)} of {tally.needed} votes")
         self.tally = tally
 

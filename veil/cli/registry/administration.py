@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
     from veil.chain.endpoints.failover import Endpoints
     from veil.chain.governance.timelock import Operation
-    from veil.chain.organisations.council import Tally
+    from veil.chain.organisations.council import CallVotes
     from veil.chain.transactions.signer import Signer
     from veil.config import NodeSettings
     from veil.store.projection import Projection
@@ -226,7 +226,7 @@ async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
         raise click.exceptions.Exit(0) from None
 
 
-def tally_fields(tally: "Tally", organisations: "Sequence[OrganisationRow]") -> dict[str, Any]:
+def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]") -> dict[str, Any]:
     """Returns a call that waits for votes, with organisations by their names."""
     from veil.chain.governance.call_text import described
     from veil.chain.organisations.council import call_id

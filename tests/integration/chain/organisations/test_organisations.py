@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.deployed import Deployed
-from tests.integration.chain.founded import Founded, founded_on
+from tests.integration.chain.organisations.founded import Founded, founded_on
 from veil.access.access import Access
 from veil.chain.devchain import DevChain
 from veil.chain.events.history import read_registry
