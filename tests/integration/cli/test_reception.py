@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.integration.chain.founded import founded_on
+from tests.integration.chain.organisations.founded import founded_on
 from tests.integration.cli.registry_place import Place
 from tests.unit.founding.lines import LINE
 from veil.chain.governance.upgrades import now_s_of

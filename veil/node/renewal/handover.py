@@ -11,7 +11,7 @@ from veil.node.renewal.ports import EpochWrites
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
 from veil.store.rows import EpochRow
-from veil.types import Epoch, ObjectId
+from veil.types import Epoch, ObjectId, namespace_of
 
 SETTLE_S = 20.0
 SETTLE_PER_NODE_S = 1.0
@@ -55,7 +55,8 @@ class EpochHandover:
         lack = statuses.lack("NextKeysReady (`veil doctor` there)", lambda _, one: one.made == made and one.is_prepared)
         if lack := lack or older_nodes(self._member):
             return verdicts.waits(lack)
-        behind = left_behind(projection, number)
+        members = projection.members().keys()  # no home node of an expelled organisation will ever send a demand
+        behind = {one for one in left_behind(projection, number) if members & projection.namespace(namespace_of(one)).homes}
         if made not in self._ready_s:
             self._ready_s, self._awaited = {made: now_s}, behind
         self._awaited = self._awaited & behind

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from tests.integration.chain.founded import founded_on
+from tests.integration.chain.organisations.founded import founded_on
 from tests.unit.node.epochs.published import others, published
 from veil.chain.devchain import DevChain
 from veil.chain.events.history import read_registry
