@@ -31,6 +31,10 @@ files:
   - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
+  # the operator's answers, as the message veil/founding.1 (veil/founding/answers.py)
+  - { name: founding, since: "0.8.0" }
+  # one line for each ticket: "veil1", then veil/invitation.1 and four bytes of its digest in base 32
+  - { name: invitations/, since: "0.8.0" }
   # JSON with the tag secret-reserve/1: the amounts that the node withholds
   - { name: reserve.json, since: "0.8.0" }
   # Ed25519: 64 hexadecimal digits

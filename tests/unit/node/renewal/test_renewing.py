@@ -131,8 +131,8 @@ async def test_activation_waits_for_every_member_and_then_for_pads(cluster: Rene
     await cluster.renewed()
 
 
-@pytest.mark.parametrize("comes", [True, False])
-async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCluster, comes: bool) -> None:
+@pytest.mark.parametrize("then", ["it comes", "no home is a member", "nothing"])
+async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCluster, then: str) -> None:
     def encrypt(epoch: int, of: ObjectId = HELLO) -> None:
         demand = DemandEnvelope(object_id=of, epoch=epoch, resources=b"r" * 32, demand=b"d" * 32)
         cluster.world.anchor("Demand", demand_id(of, Epoch(epoch)), encode(demand))
@@ -140,10 +140,13 @@ async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCl
     a, *_ = await cluster.found()
     workload = Envelope(kind="Workload", namespace="default", name="hello", uid=b"u" * 16, resources=b"r" * 32)
     cluster.world.anchor("Workload", HELLO, encode(workload))
+    cluster.world.homes(a.mesh.peer_id)
     encrypt(1)
     cluster.spend()
     await cluster.until(lambda: a.shows("RenewalWaits", "1 workloads have no demand"))
-    if comes:
+    if then == "no home is a member":
+        cluster.world.homes()
+    elif then == "it comes":
         encrypt(2)
         cluster.world.anchor("Workload", newer := object_id("default", "newer"), encode(replace(workload, name="newer")))
         encrypt(1, newer)
