@@ -1,4 +1,4 @@
-"""A second machine gets no block until it is admitted, validates, outlives a crash of both, and is cut off when it is expelled."""
+"""A second machine gets no block until it is admitted, validates, outlives a crash of both, and is cut off once expelled."""
 
 import json
 from pathlib import Path
