@@ -20,7 +20,7 @@ DEFAULTS = "\n\n\n"
 
 @pytest.fixture
 def founders(programs: Path) -> Iterator[Founders]:
-    with machines("abcdw") as cluster, closing(Founders(Organisations(cluster, programs))) as people:
+    with machines("abcdwz") as cluster, closing(Founders(Organisations(cluster, programs))) as people:  # the last has a tiny disk
         yield people
 
 
@@ -66,7 +66,7 @@ async def _lose_a_machine(founders: Founders) -> None:
 
 
 async def _change_members(founders: Founders) -> None:
-    a, b, c, d, w = founders.organisations.operators
+    a, b, c, d, w, _ = founders.organisations.operators
     witness = founders.types(w, "3. Join", LINE=await founders.invites(b, "notary", "What it survives"))
     await founders.admit(witness, "notary", b, c)
     await witness.ends()

@@ -22,7 +22,7 @@ from veil.identity import Identity
 from veil.inbound.web_port import WebPort
 from veil.members_chain.files import ChainFiles
 from veil.printable import printable
-from veil.services.carrier.encryption import server_context
+from veil.services.encryption import server_context
 from veil.types import Address, Clock
 from veil.wire.codec import Message, decode, encode
 from veil.wire.scalars import Bytes32, UInt

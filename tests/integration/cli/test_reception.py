@@ -20,7 +20,7 @@ from veil.founding import reception
 from veil.founding.invitation import InvitationLine, keep_line
 from veil.founding.reception import Reception, ask_inviter
 from veil.identity import Identity
-from veil.services.carrier.encryption import certificate_of
+from veil.services.encryption import certificate_of
 from veil.types import SystemClock
 from veil.wire.codec import sha256
 

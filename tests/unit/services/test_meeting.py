@@ -17,8 +17,8 @@ from veil.services import meeting, sockets
 from veil.services.carrier import connections
 from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import YES, Connections
-from veil.services.carrier.encryption import server_context
 from veil.services.carrier.listener import PeerListener
+from veil.services.encryption import server_context
 from veil.services.meeting import COMES, RELAYED_BYTES_PER_S, TOKEN_S, WAITS, Meetings, greeting, make_token, read_token
 from veil.services.relay import Stream
 from veil.services.state import Meeting, ServiceAddress

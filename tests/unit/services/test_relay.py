@@ -11,7 +11,7 @@ import pytest
 
 from tests.doubles.waiting import ENOUGH_S
 from veil.identity import Identity
-from veil.services.carrier.encryption import client_context, server_context
+from veil.services.encryption import client_context, server_context
 from veil.services.relay import (
     _ROOM,
     CHUNK_BYTES,

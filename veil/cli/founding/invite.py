@@ -68,7 +68,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
     from veil.client.kinds import CORE_NAMESPACES
     from veil.founding.invitation import InvitationLine, keep_line, kept_lines
     from veil.identity import Identity
-    from veil.services.carrier.encryption import certificate_of
+    from veil.services.encryption import certificate_of
     from veil.wire.codec import sha256
 
     name_word(name)

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from veil.errors import DeadlineExceeded
 from veil.identity import peer_id_text
-from veil.services.carrier.encryption import client_context, peer_of
+from veil.services.encryption import client_context, peer_of
 from veil.services.meeting import COMES, Meetings, greeting
 from veil.services.relay import Failed, Stream
 from veil.services.sockets import CONNECT_S, dial, stream

@@ -25,13 +25,13 @@ from veil.identity import Identity
 from veil.log_format import Lines
 from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import Connections
-from veil.services.carrier.encryption import server_context
 from veil.services.carrier.gateway_lookups import GatewayFacts, GatewayLookups, cluster_zones
 from veil.services.carrier.gateway_ports import ANY_ADDRESS, GatewayPorts, RouteChecks
 from veil.services.carrier.incoming import Incoming
 from veil.services.carrier.outgoing import Outgoing
 from veil.services.carrier.process import ALONE_S, LOOK_S
 from veil.services.carrier.resolver import MACHINE
+from veil.services.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.routes import CLOSED_PORT, OPEN_PORT, REPORT, TOUCH_S, VOUCHED, GatewayReport, age_s
 from veil.services.state import STATE, CarrierState, ServedInstance, StateFile

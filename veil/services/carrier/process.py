@@ -30,7 +30,6 @@ from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import Connections
 from veil.services.carrier.conntrack import Flows
 from veil.services.carrier.datagrams import Datagrams
-from veil.services.carrier.encryption import server_context
 from veil.services.carrier.host_ports import HostPorts
 from veil.services.carrier.incoming import Incoming
 from veil.services.carrier.listener import PeerListener
@@ -39,6 +38,7 @@ from veil.services.carrier.outgoing import Outgoing
 from veil.services.carrier.resolver import NameResolver, bound
 from veil.services.carrier.sites import Sites
 from veil.services.carrier.takeover import REST_S, take_over
+from veil.services.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.relay import LIMIT_BYTES
 from veil.services.state import HOST_PORTS, LOG, PORT, RECORDS, CarrierState, StateFile

@@ -9,7 +9,7 @@ import pytest
 from veil.identity import Identity
 from veil.services import sockets
 from veil.services.carrier.connections import NO_ANSWER, YES, Connections
-from veil.services.carrier.encryption import server_context
+from veil.services.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.state import ServiceAddress
 from veil.types import ClusterId, PeerId

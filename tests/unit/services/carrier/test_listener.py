@@ -9,8 +9,8 @@ from tests.doubles.waiting import ENOUGH_S, until
 from veil.identity import Identity
 from veil.mesh.admission import Rate
 from veil.services.carrier.connections import YES, Connections
-from veil.services.carrier.encryption import server_context
 from veil.services.carrier.listener import PeerListener
+from veil.services.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.relay import Stream
 from veil.services.state import ServiceAddress

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from veil.identity import Identity
-from veil.services.carrier.encryption import certificate_of, peer_in
+from veil.services.encryption import certificate_of, peer_in
 from veil.types import Secret
 
 NODE, OTHER = Identity(Secret(b"n" * 32)), Identity(Secret(b"o" * 32))
