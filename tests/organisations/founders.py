@@ -70,6 +70,7 @@ class Founders:
             await one.machine.import_image("docker.io/library/busybox:1.36", self.organisations.cluster.archive)
         for one in self.organisations.operators:
             own = {"VEIL_DIR": str(one.machine.node_directory), "ADDRESS": one.machine.cable.wire.address}
+            own["VEIL_CAPACITY_SHARE"] = "1"  # each has room for the workloads of all
             one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
 
     def types(self, one: Operator, heading: str, answers: str = "", **known: str) -> Terminal:

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequen
 from pathlib import Path
 from typing import Any
 
-from veil.chain.client_administration import AdministrationClient
+from veil.chain.client_organisations import OrganisationsClient
 from veil.chain.contract import Contract, by_signer, mark_down_message, signer_of
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
@@ -35,7 +35,7 @@ from veil.identity import cluster_id
 from veil.types import Address, Clock, ClusterId, Digest, Generation, ObjectId, PeerId, Shard
 
 
-class RegistryChain(AdministrationClient):
+class RegistryChain(OrganisationsClient):
     """Implements :class:`veil.chain.ports.Registry`.
 
     ``rpc``: one endpoint or several of the same chain. ``deploy_block``: the registry's first block, where reading starts.

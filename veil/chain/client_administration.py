@@ -4,11 +4,8 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any
 
-from eth_utils.address import to_checksum_address
-
 from veil.chain.contract import Contract
 from veil.chain.events import logs
-from veil.chain.organisation_names import name_word
 from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, StakeTerms, role_id
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, HeadMismatch, Refused
@@ -35,19 +32,12 @@ class AdministrationClient:
 
         Organisations, added evidence, and leaving during a guardian's pause came in the same release.
         """
-        return await self.read_newer("organisationOf", NOBODY) is not None
+        return await self._read_newer("organisationOf", NOBODY) is not None
 
-    async def read_newer(self, function: str, *args: Any) -> Any:
+    async def _read_newer(self, function: str, *args: Any) -> Any:
         """Returns the value of a view that refuses nothing, or None if the registry's code is too old to have it."""
         try:
             return await self._contract.read(function, *args)
-        except Refused:
-            return None
-
-    async def council(self) -> Address | None:
-        """Returns the address of a founded cluster's council, or None where an administrator runs the registry."""
-        try:
-            return _named(to_checksum_address(await self._contract.read_plain("council")))
         except Refused:
             return None
 
@@ -73,7 +63,7 @@ class AdministrationClient:
 
     async def offered_owner(self, namespace: NamespaceId) -> Address | None:
         """Returns the account that may accept the namespace, or a role's address; None without an offer."""
-        return _named(await self.read_newer("offeredOwner", namespace))
+        return _named(await self._read_newer("offeredOwner", namespace))
 
     async def namespace_owner(self, namespace: NamespaceId) -> NamespaceOwner:
         address, role = await self._contract.read("ownerOf", namespace)
@@ -136,21 +126,21 @@ class AdministrationClient:
 
     async def offered_operator(self, peer: PeerId) -> Address | None:
         """Returns the account that may accept the node, or None without an offer."""
-        return _named(await self.read_newer("offeredOperator", peer))
+        return _named(await self._read_newer("offeredOperator", peer))
 
     async def awaits_operator(self, peer: PeerId) -> bool:
         """True if an administrator registered the node, and cannot approve it until its operator confirms."""
-        return bool(await self.read_newer("awaitsOperator", peer))
+        return bool(await self._read_newer("awaitsOperator", peer))
 
     async def reassign_node(self, peer: PeerId, operator: Address) -> None:
         """Replaces a squatter's Pending registration by one for ``operator``, without a proof. Only an administrator may."""
         if not await self.asks_consent():
-            raise _too_old("replace a registration")
+            raise too_old("replace a registration")
         await self._send("reassignNode", peer, operator)
 
     async def organisation_of(self, account: Address) -> Address:
         """Returns the approved account from which ``account`` took over its first node, else ``account`` itself."""
-        return _named(await self.read_newer("organisationOf", account)) or account
+        return _named(await self._read_newer("organisationOf", account)) or account
 
     async def take_turn(self, shard: Shard) -> int:
         receipt = await self._send("takeTurn", shard)
@@ -169,15 +159,15 @@ class AdministrationClient:
 
         A registry of a release before payees pays operators.
         """
-        return _named(await self.read_newer("payeeOf", peer))
+        return _named(await self._read_newer("payeeOf", peer))
 
     async def _knows_payees(self) -> bool:
         """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
-        return await self.read_newer("payeeOf", bytes(32)) is not None
+        return await self._read_newer("payeeOf", bytes(32)) is not None
 
     async def _require_payees(self) -> None:
         if not await self._knows_payees():
-            raise _too_old("change a node's operator or payee")
+            raise too_old("change a node's operator or payee")
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:
         """Stakes ether of this account for a node. The node's operator or payee can withdraw it after the node has left."""
@@ -210,7 +200,7 @@ class AdministrationClient:
 
     async def dispute_bond(self) -> int:
         """Returns what a dispute needs now, in wei: less than :meth:`stake_terms` says while a higher bond waits."""
-        bond = await self.read_newer("disputeBond")
+        bond = await self._read_newer("disputeBond")
         return (await self.stake_terms()).dispute_bond_wei if bond is None else int(bond)
 
     async def stake_of(self, peer: PeerId) -> Bond:
@@ -224,35 +214,6 @@ class AdministrationClient:
     async def slashed_pool(self) -> int:
         """Returns what the pool of forfeited stakes holds, in wei."""
         return int(await self._contract.read("slashedPool"))
-
-    # organisations
-
-    async def record_nodes(self, organisation: Address, members: Sequence[PeerId]) -> None:
-        """Has the registry store the organisation's record with these nodes, as far as it does not yet."""
-        stored = await self.read_newer("nodesOf", organisation)
-        if stored is None:
-            raise _too_old("keep records of organisations")
-        if missing := [peer for peer in members if peer not in stored]:
-            await self._send("recordNodes", missing)
-
-    async def rename_organisation(self, organisation: Address, name: str) -> None:
-        await self._send("renameOrganisation", organisation, name_word(name))
-
-    async def set_organisation_key(self, organisation: Address, key: Address) -> None:
-        """Offers the place of the key, as the present one; the same call by ``key`` accepts it."""
-        await self._send("setOrganisationKey", organisation, key)
-
-    async def set_seat(self, organisation: Address, peer: PeerId) -> None:
-        await self._send("setSeat", organisation, peer)
-
-    async def remove_own_node(self, organisation: Address, peer: PeerId) -> None:
-        await self._send("removeOwnNode", organisation, peer)
-
-    async def expel(self, organisation: Address) -> None:
-        await self._send("expel", organisation)
-
-    async def leave_cluster(self, organisation: Address) -> None:
-        await self._send("leaveCluster", organisation)
 
     # disputes
 
@@ -282,7 +243,7 @@ class AdministrationClient:
     async def add_evidence(self, dispute: Digest, evidence: Digest) -> None:
         """Adds evidence to an open dispute. Any account may, without a bond."""
         if not await self.asks_consent():
-            raise _too_old("add evidence to a dispute")
+            raise too_old("add evidence to a dispute")
         await self._send("addEvidence", dispute, evidence)
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:
@@ -363,7 +324,7 @@ def _named(account: str | None) -> Address | None:
     return None if account in (None, NOBODY) else Address(str(account))
 
 
-def _too_old(what: str) -> Conflict:
+def too_old(what: str) -> Conflict:
     return Conflict(
         f"the registry's code is from an earlier release, which cannot {what}",
         hint="ask an administrator to run `veil registry upgrade`",

@@ -111,7 +111,7 @@ class Reception:
         if found.status in (InvitationStatus.REVOKED, InvitationStatus.EXPIRED):
             raise Refused(f"the invitation is {found.status.lower()}")
         if found.request != request:
-            raise Conflict("another machine has used this invitation, so somebody else may have read it")
+            raise Conflict("another machine has used this invitation, so a thief may have read it")
         names = {row.id: row.name for row in await council.organisations() if not row.witness}
         is_admitted, genesis = found.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
         return JoinProgress(

@@ -31,4 +31,4 @@ def witness_advice(validators: int | None) -> list[str]:
     """Offers a witness where one more validator lets the chain bear a fault."""
     if validators != VALIDATORS_FOR_A_FAULT - 1:
         return []
-    return ["any member: `veil invite NAME --witness` adds a fourth party's small machine, so that one validator may fail"]
+    return ["any member: `veil invite NAME --witness` adds a fourth party's small machine, after which a validator may fail"]

@@ -160,7 +160,7 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
     async with whole_node(tmp_path) as whole:
         waits = {loop.name: loop.needs_chain for one in whole.node.capabilities for loop in one.loops()}
         sources = whole.node.listeners.api._sources
-    assert {name for name, needs_chain in waits.items() if not needs_chain} == {"jobs on claims"}
+    assert {name for name, needs_chain in waits.items() if not needs_chain} == {"jobs on claims", "port for joiners"}
     assert waits.keys() >= {"GitSources", "copies of claims", "autoscalers", "statuses of autoscalers", "sites", "certificates"}
     assert None not in (sources.previewer, sources.backups)
 

@@ -11,7 +11,7 @@ import yaml
 
 from tests.unit.pods.stored_namespace import StoredNamespace
 from veil.cli.diagnosis import cluster_checks
-from veil.cli.diagnosis.local_checks import _runtime
+from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.kinds import Resource
 from veil.config import KubernetesSettings, load_settings
@@ -149,5 +149,5 @@ async def test_what_is_missing_of_the_chart_is_named() -> None:
 def test_outside_of_a_pod_the_doctor_says_where_to_run_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     needed = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
-    (result,) = _runtime(replace(load_settings(tmp_path, needed), runtime="kubernetes"))
+    (result,) = runtime_findings(replace(load_settings(tmp_path, needed), runtime="kubernetes"))
     assert (result.level, "kubectl exec" in result.todo) == (Level.FAIL, True)

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from veil.cli.diagnosis import container_checks
-from veil.cli.diagnosis.local_checks import _runtime
+from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings, write_settings
 from veil.errors import RuntimeUnavailable
@@ -17,7 +17,7 @@ SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOC
 
 
 def found(directory: Path, **values: str) -> CheckResult:
-    (finding,) = _runtime(load_settings(directory, NEEDED | values))
+    (finding,) = runtime_findings(load_settings(directory, NEEDED | values))
     return finding
 
 

@@ -36,6 +36,7 @@ def test_every_verb_has_help() -> None:
         "list",
         "public",
         "publish",
+        "renewal",
         "retire",
         "show",
     }
