@@ -30,7 +30,7 @@ class OrganisationsClient(AdministrationClient):
         """Has the registry store the organisation's record with these nodes, as far as it does not yet."""
         stored = await self.read_newer("nodesOf", organisation)
         if stored is None:
-            raise _too_old("keep records of organisations")
+            raise too_old("keep records of organisations")
         if missing := [peer for peer in members if peer not in stored]:
             await self._send("recordNodes", missing)
 
