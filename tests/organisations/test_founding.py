@@ -106,7 +106,7 @@ async def _outside(founders: Founders) -> None:
 
     line = await founders.invites(a, "gpu-1", "Add a machine")
     assert await founders.invites(a, "gpu-1", "Add a machine") == line
-    killed = founders.types(b, "3. Join", f"{chain.url}\n\n", LINE=line)
+    killed = founders.types(b, "3. Join", f"{chain.url}\n\n", LINE=line, VEIL_SECRET_RESERVE_PERCENT="10")
     await killed.shows("words: ")
     killed.kill()
     joining = founders.types(b, "3. Join", LINE=line)
@@ -114,5 +114,6 @@ async def _outside(founders: Founders) -> None:
     await founders.admit(joining, "gpu-1", a)
     await chain.fund(await joining.shows(r"or more to (0x\w{40})"))
     await joining.ends()
+    assert (b.machine.node_directory / "reserve.json").exists(), "the killed command's setting holds"
     status = await founders.status(b, lambda status: "gpu-1" in status["organisations"][0]["nodes"], "it has joined")
     assert [(one["name"], one["nodes"]) for one in status["organisations"]] == [("clinic", ["clinic", "gpu-1"])]

@@ -21,6 +21,8 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
     rpc: str
     """The endpoints of an outside chain; empty for the members' own."""
     line: InvitationLine | None = None
+    variables: tuple[tuple[str, str], ...] = ()
+    """The settings that the command had in its environment. A new shell lacks them."""
     organisation: str = ""
     """The machine's organisation, once it is admitted and its files are complete."""
 

@@ -21,6 +21,8 @@ from veil.wire.scalars import Bytes32, UInt
 PREFIX = "veil1"
 CHECK_BYTES = 4
 FOLDER = "invitations"
+KEPT_S = 30 * 86400
+"""An inviter answers for this long after an invitation's expiry: a joiner that was admitted in time may resume later."""
 
 Name = Annotated[str, Meta(pattern=LABEL)]
 
@@ -43,6 +45,8 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
     kind: JoinKind
     chain_id: UInt
     registry: Annotated[str, Meta(pattern=r"^0x[0-9a-fA-F]{40}\Z")]
+    block: UInt
+    """The block of the registry's first event."""
     genesis: bytes
     """The digest of the members' chain; empty on an outside chain."""
     host: Annotated[str, Meta(pattern=r"^[A-Za-z0-9.:-]+\Z")]
@@ -87,10 +91,10 @@ def keep_line(directory: Path, line: InvitationLine) -> None:
 
 
 def kept_lines(directory: Path, now_s: float) -> Iterator[InvitationLine]:
-    """Yields the stored lines that have not expired, and deletes the others. Raises OSError."""
+    """Yields the stored lines that still get an answer, and deletes the others. Raises OSError."""
     for path in sorted((directory / FOLDER).glob("0x*")):
         with suppress(InvalidInput, FileNotFoundError):
-            if (line := parse_line(path.read_text(errors="replace"))).expiry_s > now_s:
+            if (line := parse_line(path.read_text(errors="replace"))).expiry_s + KEPT_S > now_s:
                 yield line
             else:
                 path.unlink()

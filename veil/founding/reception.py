@@ -1,10 +1,11 @@
 """Carries a joiner's request to its inviter, which pays for putting it on the chain and says how far it is.
 
 A joiner reaches neither the mesh nor the members' chain. So the inviter's node has a port for this one request, and opens it only
-while an invitation lasts. The invitation pins the port's certificate.
+while it keeps an invitation. The invitation pins the port's certificate.
 """
 
 import asyncio
+import socket
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from pathlib import Path
@@ -31,7 +32,7 @@ PORT = 4004
 PATH = "/join"
 ANSWER_S = 90.0
 ANSWER_MAX_BYTES = 1 << 16
-ASK_AGAIN = "ask the inviter for a new invitation, remove this machine's directory, and join again"
+ASK_AGAIN = "call the inviter. Only if this machine was never admitted: remove its directory, and join with a new invitation"
 
 
 class JoinProgress(Message, frozen=True, tag="veil/join-progress.1"):
@@ -43,20 +44,18 @@ class JoinProgress(Message, frozen=True, tag="veil/join-progress.1"):
     organisations: tuple[Name, ...]
     inviter: Name
     peer: Bytes32
-    block: UInt
     genesis: bytes
 
 
 class Reception:
-    """Takes the requests for the lines in a node's ``directory``. ``block`` is that of the registry's first event."""
+    """Takes the requests for the lines in a node's ``directory``."""
 
     def __init__(
-        self, directory: Path, identity: Identity, council: Callable[[], Awaitable[Council | None]], *, block: int, clock: Clock
+        self, directory: Path, identity: Identity, council: Callable[[], Awaitable[Council | None]], clock: Clock
     ) -> None:
         self._directory = directory
         self._identity = identity
         self._council = council
-        self._block = block
         self._clock = clock
         self._relaying: dict[Address, asyncio.Lock] = {}
         """Has a lock for each ticket that counts."""
@@ -85,7 +84,7 @@ class Reception:
         await runner.setup()
         self._open = port, runner
         try:
-            await port.open(runner, "", PORT)
+            await port.open(runner, "" if socket.has_dualstack_ipv6() else "0.0.0.0", PORT)  # noqa: S104 - joiners are anywhere
         except OSError:
             await self.close()
             raise
@@ -121,7 +120,6 @@ class Reception:
             organisations=tuple(names.values()),
             inviter=names.get(found.inviter, found.name),
             peer=self._identity.peer_id,
-            block=self._block,
             genesis=genesis.read_bytes() if is_admitted and genesis.exists() else b"",
         )
 

@@ -9,8 +9,10 @@ from pathlib import Path
 from typing import Literal
 
 from veil import subprocesses
+from veil.child import OUTSIDE, environment
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, Unavailable
+from veil.members_chain.programs.install import FOLDERS
 from veil.runtime.machine.detached import read_record, spawn
 
 Service = Literal["chain", "node"]
@@ -37,12 +39,12 @@ class SystemdServices:
 
     def check(self) -> None:
         """Raises ConfigInvalid, or Conflict if the machine's services belong to another directory."""
-        for path in (str(self.directory), _prefix()):
-            if not re.fullmatch(r"[\w/.+-]+", path):
-                raise ConfigInvalid(f"a service cannot name {path!r}", hint="use a path without spaces and special characters")
+        for path in (str(self.directory), _prefix(), *filter(None, os.environ.get(FOLDERS, "").split(os.pathsep))):
+            if not re.fullmatch(r"/[\w/.+-]+", path):
+                raise ConfigInvalid(f"a service cannot name {path!r}", hint="use an absolute path without spaces or signs")
         for unit in sorted(UNITS.glob("veil-*.service")):
             if (named := re.search(r"^Exec.* --dir (\S+)", unit.read_text(), re.M)) and named[1] != str(self.directory):
-                raise Conflict(f"{unit} runs the node in {named[1]}", hint="a machine has one node: use another machine")
+                raise Conflict(f"{unit} runs the node in {named[1]}", hint="a machine has one node: name that --dir")
 
     async def start(self, service: Service) -> None:
         """Starts it, now and at every boot. Raises Unavailable, OSError."""
@@ -57,7 +59,9 @@ class SystemdServices:
     def _text_of(self, unit: str) -> str:
         shipped = Path(_prefix(), "lib/systemd/system", unit).read_text()
         paths = {_DEFAULT_PREFIX: _prefix(), str(DEFAULT_DIRECTORY): str(self.directory)}
-        return re.sub("|".join(paths), lambda found: paths[found[0]], shipped)
+        text = re.sub("|".join(paths), lambda found: paths[found[0]], shipped)
+        folders = os.environ.get(FOLDERS) if unit == "veil-chain.service" else ""
+        return text.replace("[Service]\n", f"[Service]\nEnvironment={FOLDERS}={folders}\n") if folders else text
 
     def log_hint(self, service: Service) -> str:
         return f"see `journalctl -u veil-{service}`"
@@ -77,7 +81,7 @@ class DetachedServices:
         record, log = (self.directory / f"{service}.{ending}" for ending in ("process", "log"))
         if (process := read_record(record)) is None or not process.alive():
             command = [sys.executable, "-m", "veil", service, "run", "--dir", str(self.directory)]
-            await spawn(command, record=record, env=os.environ, cwd=Path("/"), stdout=log, stderr=log)
+            await spawn(command, record=record, env=environment(*OUTSIDE, FOLDERS), cwd=Path("/"), stdout=log, stderr=log)
 
     def log_hint(self, service: Service) -> str:
         return f"see {self.directory / service}.log"

@@ -11,7 +11,7 @@ TWO_ORGANISATIONS = (
 
 
 def spare_machines(validators: int | None, members: int, threshold: int) -> int:
-    """Returns how many machines can fail while all goes on. ``validators`` is None on an outside chain."""
+    """Returns how many machines can fail while blocks and placements go on. ``validators`` is None on an outside chain."""
     return min(members - threshold, members if validators is None else validators - quorum(validators))
 
 

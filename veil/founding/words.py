@@ -18,9 +18,11 @@ _LIST = "eth_account/hdaccount/wordlist/english.txt"
 """The 2,048 words of BIP 39."""
 
 
-def six_words(charter: Charter, genesis: bytes, request: bytes) -> list[str]:
+def six_words(charter: Charter, genesis: bytes, block: int, request: bytes) -> list[str]:
     """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys."""
-    number = int.from_bytes(hashlib.scrypt(request + genesis, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))
+    number = int.from_bytes(
+        hashlib.scrypt(request + genesis + block.to_bytes(8), salt=encode(charter), n=2**14, r=8, p=1, dklen=16)
+    )
     known = _known()
     return [known[number // len(known) ** place % len(known)] for place in range(WORDS)]
 

@@ -39,7 +39,7 @@ async def test_an_invitation_asks_once(place: Place, tmp_path: Path, monkeypatch
         kept_free.bind(("", 0))
         monkeypatch.setattr(reception, "PORT", kept_free.getsockname()[1])
         alpha = founded["alpha"]
-        port = Reception(tmp_path, alpha.identity, partial(council_of, alpha.chain), block=7, clock=SystemClock())
+        port = Reception(tmp_path, alpha.identity, partial(council_of, alpha.chain), SystemClock())
         stack.push_async_callback(port.close)
         pinned = sha256(certificate_of(alpha.identity))
         stolen = replace(LINE, chain_id=alpha.chain.chain_id, registry=alpha.chain.registry, certificate=pinned)
@@ -70,4 +70,4 @@ async def test_an_invitation_asks_once(place: Place, tmp_path: Path, monkeypatch
         await ask_inviter(fresh, joiner)
         await alpha.council.approve(joiner.ticket, joiner.digest(fresh.terms))
         admitted = await ask_inviter(fresh, joiner)
-        assert (admitted.is_admitted, admitted.organisations, admitted.block) == (True, ("alpha", "lab"), 7)
+        assert (admitted.is_admitted, admitted.organisations) == (True, ("alpha", "lab"))

@@ -10,6 +10,7 @@ LINE = InvitationLine(
     kind=JoinKind.ORGANISATION,
     chain_id=2**47,
     registry="0x" + "11" * 20,
+    block=7,
     genesis=b"g" * 32,
     host="127.0.0.1",
     certificate=b"c" * 32,

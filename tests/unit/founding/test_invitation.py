@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tests.unit.founding.lines import CHARTER, LINE
 from veil.errors import InvalidInput
-from veil.founding.invitation import keep_line, kept_lines, parse_line
+from veil.founding.invitation import KEPT_S, keep_line, kept_lines, parse_line
 from veil.founding.words import parse_words, six_words
 
 
@@ -35,14 +35,15 @@ def test_a_line_carries_no_free_text(change: dict[str, str]) -> None:
         parse_line(replace(LINE, **change).text)
 
 
-def test_an_expired_line_is_deleted(tmp_path: Path) -> None:
+def test_a_line_outlasts_its_expiry_and_is_deleted_then(tmp_path: Path) -> None:
     keep_line(tmp_path, LINE)
-    assert [list(kept_lines(tmp_path, now_s)) for now_s in (0, LINE.expiry_s, 0)] == [[LINE], [], []]
+    assert [list(kept_lines(tmp_path, now_s)) for now_s in (LINE.expiry_s, LINE.expiry_s + KEPT_S, 0)] == [[LINE], [], []]
 
 
 def test_the_words_change_with_the_charter_the_chain_and_the_request() -> None:
-    cases = [(CHARTER, b"g", b"r"), (replace(CHARTER, founders=2), b"g", b"r"), (CHARTER, b"G", b"r"), (CHARTER, b"g", b"R")]
-    assert len({placed for case in cases for placed in enumerate(six_words(*case))}) == 24
+    usual = {"charter": CHARTER, "genesis": b"g", "block": 7, "request": b"r"}
+    changes = ({}, {"charter": replace(CHARTER, founders=2)}, {"genesis": b"G"}, {"block": 8}, {"request": b"R"})
+    assert len({placed for change in changes for placed in enumerate(six_words(**usual | change))}) == 30
 
 
 def test_words_are_read_as_people_type_them() -> None:

@@ -16,11 +16,13 @@ async def test_units_name_this_installation_and_keep_an_operators_edits(tmp_path
     monkeypatch.setattr(services, "_prefix", lambda: str(tmp_path))
     monkeypatch.setattr(services, "UNITS", units := tmp_path / "units")
     monkeypatch.setattr(services.subprocesses, "run", systemctl := Mock(return_value=Mock(returncode=0)))
+    monkeypatch.setenv("VEIL_CHAIN_PROGRAMS", "/opt/veil/chain")
     own = SystemdServices(Path("/srv/node"))
     for service in ("chain", "node"):
         await own.start(service)
         assert f"ExecStart={tmp_path}/bin/veil {service} run --dir /srv/node\n" in (units / f"veil-{service}.service").read_text()
         assert systemctl.call_args.args == (["systemctl", "enable", "--now", f"veil-{service}"],)
+    assert "Environment=VEIL_CHAIN_PROGRAMS=/opt/veil/chain\n" in (units / "veil-chain.service").read_text()
     own.check()
     with pytest.raises(Conflict, match="runs the node in /srv/node"):
         SystemdServices(Path("/srv/other")).check()

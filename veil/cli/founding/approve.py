@@ -53,7 +53,7 @@ async def _approve(directory: Path, name: str, words: str | None) -> Obj:
     from veil.cli.founding.council import invitation_fields, own_cluster
     from veil.founding.words import parse_words, six_words
 
-    async with own_cluster(directory) as (answers, _, council, genesis):
+    async with own_cluster(directory) as (answers, chain, council, genesis):
         invited = [one for one in await council.invitations() if one.name == name]
         if not (asking := [one for one in invited if one.request]):
             if invited:
@@ -62,7 +62,8 @@ async def _approve(directory: Path, name: str, words: str | None) -> Obj:
         for one in map(invitation_fields, asking):
             click.echo(f"the {one['kind']} {name} asks from {one['address']}. It gets {GAINS[one['kind']]}", err=True)
         heard = parse_words(answer(words, "--words", "The six words that the joiner reads out"))
-        if (meant := next((one for one in asking if six_words(answers.charter, genesis, one.digest) == heard), None)) is None:
+        matching = (one for one in asking if six_words(answers.charter, genesis, chain.deploy_block, one.digest) == heard)
+        if (meant := next(matching, None)) is None:
             raise Untrusted(
                 f"these are not the words of the request of {name}, so nothing was approved",
                 hint=f"if you typed right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",

@@ -78,9 +78,13 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
         with BlockingClient(unix_config(directory / "api.sock")) as client:  # the node has to run: it takes the request
             if client.find(CORE_NAMESPACES, name) and kind == JoinKind.ORGANISATION:
                 raise Conflict(f"a namespace is called {name} already", hint="invite the organisation under another name")
-        still_open = {one.ticket for one in await council.invitations()}
+        still_open = {one.ticket: one for one in await council.invitations()}
         for line in kept_lines(directory, time.time()):
             if (line.name, line.kind, line.genesis) == (name, kind, genesis) and line.ticket.address in still_open:
+                if (request := still_open[line.ticket.address].request) is not None:
+                    hint = f"run `veil approve {name}`; if that is not their machine, `veil invite {name} --revoke`"
+                    raise Conflict(f"the invitation of {name} has been used, from {request.host}", hint=hint)
+                click.echo(f"{name} is invited already. For another line or expiry: veil invite {name} --revoke", err=True)
                 return line
         line = InvitationLine(
             charter=answers.charter,
@@ -88,6 +92,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
             kind=JoinKind(kind),
             chain_id=chain.chain_id,
             registry=chain.registry,
+            block=chain.deploy_block,
             genesis=genesis,
             host=answers.address,
             certificate=sha256(certificate_of(Identity.load(directory / "peer.key"))),

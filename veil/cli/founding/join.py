@@ -51,7 +51,8 @@ def join(
     line = parse_line("".join(invitation)) if invitation else None
     if (answers := read_answers(directory)) is None:
         line = line or parse_line(answer(None, "INVITATION", "The line from the inviter's mail"))
-        _check_expiry(line)
+        if line.expiry_s < time.time():
+            raise Refused(f"the invitation expired at {rfc3339(line.expiry_s)}", hint="ask the inviter for a new one")
         if line.genesis and rpc:
             raise ConfigInvalid(f"the members of {line.charter.cluster} run their own chain", hint="leave out --rpc")
         rpc = "" if line.genesis else answer(rpc, "--rpc", f"Your endpoint of the chain with the id {line.chain_id}")
@@ -72,13 +73,6 @@ def join(
     print_report(directory, output)
 
 
-def _check_expiry(line: "InvitationLine") -> None:
-    from veil.founding.reception import ASK_AGAIN
-
-    if line.expiry_s < time.time():
-        raise Refused(f"the invitation expired at {rfc3339(line.expiry_s)}", hint=ASK_AGAIN)
-
-
 async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: bool) -> None:
     from veil.cli.founding.machine import ask_chain
     from veil.cli.founding.report import cluster_report
@@ -94,9 +88,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
                 "nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`"
             )
         organisation = admitted.inviter if line.kind == "node" else line.name
-        machine.become_member(
-            organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), admitted.block
-        )
+        machine.become_member(organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), line.block)
     if not rpc:
         await machine.start_chain()
     if line.kind != "witness":
@@ -117,13 +109,14 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
 
     async def lack() -> str:
         nonlocal progress
-        _check_expiry(line)
         before, progress = progress, await ask_inviter(line, request)
         if before is None:
             note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
             note(f"members: {', '.join(progress.organisations)}")
             note("call them, and read out the six words for their `veil approve`")
-            note(f"words: {' '.join(six_words(line.charter, line.genesis, request.digest(line.terms)))}", style="bold")
+            note(
+                f"words: {' '.join(six_words(line.charter, line.genesis, line.block, request.digest(line.terms)))}", style="bold"
+            )
         return "" if progress.is_admitted else f"{progress.approvals} of {progress.needed} approvals"
 
     await machine.until("the members have approved", lack, "call the inviter", at_once=True)

@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+import psutil
 from msgspec import structs
 
 from veil.chain.endpoints.endpoint import reach
@@ -37,7 +38,7 @@ from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
 from veil.identity import Identity, peer_id_text
 from veil.members_chain import files
-from veil.members_chain.programs.install import install_programs, missing_programs
+from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
 from veil.members_chain.status import chain_status
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Address
@@ -50,6 +51,7 @@ PATIENCE_S = 1800.0
 """How long a wait may stay the same."""
 
 DISK_MIN_GIB = 5
+MEMORY_MIN_GIB = 3
 NODE_GAS = 5_000_000
 """On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
 
@@ -74,6 +76,7 @@ class NewMachine:
 
     def prepare(self) -> None:
         """Checks the machine, installs what it lacks, and only then stores the answers."""
+        self._recall_environment()
         with self.steps.step("this machine has what a member needs"):
             self._services.check()
             if lacks := list(self._lacks()):
@@ -85,6 +88,13 @@ class NewMachine:
                 install_programs(self.steps.note)
         write_answers(self.directory, self.answers)
         self.directory.chmod(0o700)
+
+    def _recall_environment(self) -> None:
+        """Gives this run the settings of the earlier ones, until `node.env` has them."""
+        names = {FOLDERS, *(() if self.answers.organisation else settings_by_variable())}
+        given = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
+        os.environ.update(given)
+        self.answers = structs.replace(self.answers, variables=tuple(sorted(given.items())))
 
     def _lacks(self) -> Iterator[str]:
         if not (self.directory / FILE).exists():
@@ -101,10 +111,18 @@ class NewMachine:
         settings = load_settings(self.directory, self._settings(self.answers.rpc or "http://127.0.0.1", NOWHERE, 0))
         if settings.operator_keystore:
             yield "VEIL_OPERATOR_KEYSTORE is set, and this command makes an account of its own: unset it"
-        if self.kind is not JoinKind.WITNESS:
+        if self.answers.share_percent not in (100, round(100 * settings.capacity_share)):
+            yield "--share differs from VEIL_CAPACITY_SHARE: give only one"
+        if not self.answers.rpc and missing_programs() and not shutil.which("go"):
+            yield f"Go is missing, and it builds the chain's programs: {GO_HINT}"
+        if settings.runtime == "kubernetes":
+            yield "a Kubernetes cluster joins by its chart (docs/how-to/join-with-a-kubernetes-cluster.md)"
+        elif self.kind is not JoinKind.WITNESS:
             yield from (f"{one.said}: {one.todo}" for one in runtime_findings(settings) if one.level is Level.FAIL)
         if self.kind is JoinKind.ORGANISATION:
             installed.check_python(sys.version_info[:2])
+            if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:
+                yield f"this machine has less than {MEMORY_MIN_GIB} GiB of memory, which making the keys needs"
 
     def _ports(self) -> Iterator[int]:
         if self.kind is not JoinKind.WITNESS:
@@ -141,6 +159,8 @@ class NewMachine:
             return ""
 
         await self._services.start("chain")
+        if (self.directory / "kubeconfig").exists():  # its containers must not wait for other members' validators
+            await self._services.start("node")
         await self.until("the members' chain runs here", lack, self._services.log_hint("chain"))
 
     async def await_ether(self, account: Address, gas: int) -> None:
@@ -215,6 +235,7 @@ class NewMachine:
             default.symlink_to(own)
         if kubeconfig.config_path().resolve() != own:
             self.steps.note(f"`veil` asks another cluster by default. For this one: export VEIL_KUBECONFIG={own}")
+        self.steps.note(f"for `veil node`, `veil organisation` and the like: export VEIL_DIR={self.directory}")
         for sentence in (f"for kubectl and Helm: export KUBECONFIG={own}", *init.about_strangers(self.directory)):
             self.steps.note(sentence)
 

@@ -64,5 +64,5 @@ def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]
         if given is not None and given != stored:
             raise ConfigInvalid(
                 f"{directory} was begun with another {option}",
-                hint=f"leave out {option} to go on. For another cluster or invitation, name a new --dir",
+                hint=f"leave out {option} to go on. To start over, see docs/how-to/found-a-cluster.md",
             )

@@ -11,13 +11,11 @@ LOOK_S = 3.0
 
 
 class InvitationsCapability(Capability):
-    """Opens a port for joiners while an invitation of this node lasts."""
+    """Opens a port for joiners while this node keeps an invitation."""
 
     def __init__(self, node: CoreParts) -> None:
         base, settings = node.base, node.base.settings
-        self._reception = Reception(
-            settings.directory, base.identity, partial(council_of, base.chain), block=settings.contract_block, clock=base.clock
-        )
+        self._reception = Reception(settings.directory, base.identity, partial(council_of, base.chain), base.clock)
 
     def loops(self) -> list[Periodic]:
         return [Periodic("port for joiners", self._reception.sync, LOOK_S)]
