@@ -5,7 +5,7 @@ from typing import Any
 
 from eth_utils.address import to_checksum_address
 
-from veil.chain.client_administration import NOBODY, AdministrationClient
+from veil.chain.client_administration import NOBODY, AdministrationClient, too_old
 from veil.chain.organisation_names import name_word
 from veil.errors import Refused
 from veil.types import Address, PeerId
