@@ -579,4 +579,5 @@ def test_every_command_that_signs_can_print_its_call() -> None:
 
     sign = {name: {option for one in command.params for option in one.opts} for name, command in commands(veil, "veil")}
     without = {name for name, options in sign.items() if "--keystore" in options and "--print-call" not in options}
-    assert without == {"veil registry deploy", "veil node init"}
+    beside_the_registry = {"veil chain run", "veil chain recover"}  # a service, and the signature of a file
+    assert without == {"veil registry deploy", "veil node init", *beside_the_registry}
