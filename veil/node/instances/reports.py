@@ -45,6 +45,9 @@ SILENT_RENEWALS = 3
 SHOWS_S = 5.0
 """How often the node asks for every workload whether it shows its Instances: no event reports a change of that."""
 
+EARLY_MAX = 4096
+"""How many reasons are kept whose workloads have not arrived here. The oldest goes first."""
+
 Said = tuple[InstanceStatus, AnyBound | None]
 
 LOST = "its node has not reported for a whole lease; if the node is gone, the replica is placed again"
@@ -81,6 +84,8 @@ class InstanceReports:
         the versions of the workload and its Instances."""
         self._due = {_key(one) for one in store.list("Workload")}
         """The workloads whose status may have changed."""
+        self._early: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
+        """Holds reasons that came before their workload, each with its time: a coordinator sends a reason only once."""
         self._due_namespaces: set[str] = set()
         for kind in ("Namespace", "Workload", "Instance"):
             store.subscribe(kind, self._changed)
@@ -93,7 +98,8 @@ class InstanceReports:
     def report(
         self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
     ) -> None:
-        """Shows this state of a replica. Unknown workloads are ignored: their envelope has not arrived, or is gone."""
+        """Shows this state of a replica. Of an unknown workload, only the reason why a replica waits is kept for later."""
+        self._early.pop(key := ReplicaKey(wanted, generation, replica), None)
         live = self._find(wanted, generation, replica)
         if live is None:
             live = self._create(wanted, generation, replica) if self._shows(wanted) else None
@@ -104,7 +110,26 @@ class InstanceReports:
             self._heard_s[_key(live)] = self._clock.monotonic_s()
             self._show(live, wanted, status, bound)
         else:
-            self.on_unshown(ReplicaKey(wanted, generation, replica), status)
+            if bound is None and not self._has_arrived(wanted):
+                self._early[key] = status, self._clock.monotonic_s()
+                if len(self._early) > EARLY_MAX:
+                    del self._early[next(iter(self._early))]
+            self.on_unshown(key, status)
+
+    def _has_arrived(self, of: ObjectId) -> bool:
+        found = self._workload(of)
+        return found is not None and self._store.find("Workload", found[1].namespace, found[1].name) is not None
+
+    def _show_early(self) -> None:
+        """Shows the early reasons whose workloads have arrived, and forgets those that are older than a lease."""
+        oldest_s = self._clock.monotonic_s() - self._lease_s
+        for key, (status, heard_s) in list(self._early.items()):
+            if heard_s < oldest_s:
+                del self._early[key]
+            elif self._has_arrived(key.object_id):
+                del self._early[key]
+                if self._shows(key.object_id) and self._is_asked_for(key.object_id, key._asdict()):
+                    self.report(*key, status, None)
 
     def _show(self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None) -> None:
         before, spec = live.get("status", {}), live["spec"]
@@ -282,6 +307,7 @@ class InstanceReports:
 
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""
+        self._show_early()
         while self._due_namespaces:
             self._due.update(map(_key, self._store.list("Workload", self._due_namespaces.pop())))
         for key in sorted(self._due):
