@@ -163,11 +163,11 @@ class SystemClock:
 class SystemRandom:
     """The operating system's entropy."""
 
-    def __init__(self, source: Callable[[int], bytes] = os.urandom) -> None:
+    def __init__(self, source: Callable[[int], bytes] | None = None) -> None:
         self._source = source
 
     def bytes(self, count: int) -> bytes:
-        return self._source(count)
+        return (self._source or os.urandom)(count)
 
 
 class Secret:

@@ -1,4 +1,4 @@
-"""For every unit test. In virtual time nothing works in threads, and no memory goes back to the system.
+"""For every unit test. Chance follows from the seed. In virtual time nothing works in threads. No memory goes back to the system.
 
 The clock runs on while a thread works, the further the busier the machine is, and whatever waits for that thread is late. So what
 would go to a thread is done at once. A node gives memory back after each piece of large work, which takes a process as large as
@@ -6,12 +6,16 @@ pytest's longer than that work.
 """
 
 import asyncio
+import os
+import random
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Iterator
+from contextlib import contextmanager
 from typing import ParamSpec, TypeVar
 
 import pytest
 
+from tests.seeds import SEED
 from veil.memory import collect_rarely
 
 QUIET_TURNS = 2
@@ -25,6 +29,29 @@ T = TypeVar("T")
 async def _at_once(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     await asyncio.sleep(0)
     return function(*args, **kwargs)
+
+
+@contextmanager
+def _seeded(name: str) -> Iterator[None]:
+    """Replaces the system's entropy, from which identities and the jitter of pauses come. A failure then repeats."""
+    draw = random.Random(f"{SEED} {name}").randbytes
+    random.seed(draw(16))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(os, "urandom", draw)
+        patch.setattr(random, "_urandom", draw)  # the source of `secrets`
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    with _seeded(collector.nodeid):
+        return (yield)
+
+
+@pytest.fixture(autouse=True)
+def _seeded_entropy(request: pytest.FixtureRequest) -> Iterator[None]:
+    with _seeded(request.node.nodeid):
+        yield
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

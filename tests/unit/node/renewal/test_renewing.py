@@ -209,7 +209,8 @@ async def test_a_dealer_that_keeps_crashing_is_left_to_its_operator(cluster: Ren
     b.patience_s = c.patience_s = 0.1
     a.killed_at_write = 0
     cluster.spend()
-    await cluster.until(lambda: a.shows("RenewalStopped", f"interrupted {STARTS_MAX} times"), step_s=PAUSE_MAX_S)
+    # Each step outlasts the longest pause with its jitter. Otherwise another dealer can be the first to give up.
+    await cluster.until(lambda: a.shows("RenewalStopped", f"interrupted {STARTS_MAX} times"), step_s=2 * PAUSE_MAX_S)
     assert a.starts == STARTS_MAX
 
 
