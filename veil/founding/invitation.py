@@ -54,6 +54,8 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
     """The digest of the inviter's certificate."""
     ticket_key: Bytes32
     expiry_s: Annotated[int, Meta(ge=0, le=2**36)]
+    processor: bytes = b""
+    """The mark of the inviter's determinism class, if the joiner will deal keys with it."""
 
     @property
     def ticket(self) -> LocalSigner:

@@ -2,6 +2,7 @@
 
 import os
 import re
+import stat
 import sys
 import sysconfig
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ Service = Literal["chain", "node"]
 UNITS = Path("/etc/systemd/system")
 DEFAULT_DIRECTORY = Path("/var/lib/veil")
 _DEFAULT_PREFIX = "/opt/veil"
+_PRIVATE = (Path("/tmp"), Path("/var/tmp"))  # noqa: S108 - nothing is written there
 _UNITS_OF = {"chain": ("veil-chain",), "node": ("veil-node", "veil-containers")}
 
 
@@ -37,11 +39,16 @@ class SystemdServices:
 
     directory: Path
 
-    def check(self) -> None:
+    def check(self, *, with_chain: bool) -> None:
         """Raises ConfigInvalid, or Conflict if the machine's services belong to another directory."""
         for path in (str(self.directory), _prefix(), *filter(None, os.environ.get(FOLDERS, "").split(os.pathsep))):
             if not re.fullmatch(r"/[\w/.+-]+", path):
                 raise ConfigInvalid(f"a service cannot name {path!r}", hint="use an absolute path without spaces or signs")
+            if with_chain and (closed := _closed_to_chain(Path(path).resolve())):
+                raise ConfigInvalid(
+                    f"the chain's service cannot read {path}, because {closed} is closed to it",
+                    hint=f"install Veil in {_DEFAULT_PREFIX} and use {DEFAULT_DIRECTORY}, or give --no-systemd",
+                )
         for unit in sorted(UNITS.glob("veil-*.service")):
             if (named := re.search(r"^Exec.* --dir (\S+)", unit.read_text(), re.M)) and named[1] != str(self.directory):
                 raise Conflict(f"{unit} runs the node in {named[1]}", hint="a machine has one node: name that --dir")
@@ -73,7 +80,7 @@ class DetachedServices:
 
     directory: Path
 
-    def check(self) -> None:
+    def check(self, *, with_chain: bool) -> None:
         """Does nothing: every machine can start them."""
 
     async def start(self, service: Service) -> None:
@@ -85,6 +92,14 @@ class DetachedServices:
 
     def log_hint(self, service: Service) -> str:
         return f"see {self.directory / service}.log"
+
+
+def _closed_to_chain(path: Path) -> Path | None:
+    """Returns a folder on the way that the chain's service cannot enter. It is root without capabilities, with its own /tmp."""
+    for folder in (*reversed(path.parents), path):
+        if folder in _PRIVATE or (folder.exists() and (found := folder.stat()).st_uid and not found.st_mode & stat.S_IXOTH):
+            return folder
+    return None
 
 
 def _prefix() -> str:

@@ -1,6 +1,9 @@
 """The founding commands refuse what is wrong before they store or start anything."""
 
+import io
+import textwrap
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
@@ -18,6 +21,8 @@ FOUND = "found research --no-systemd --organisation clinic"
         (FOUND, "--address is missing"),
         (f"{FOUND} --address host:4001", "neither an IP address nor a host name"),
         (f"{FOUND} --address 192.0.2.1", "none.sock"),
+        (f"{FOUND} --address 127.0.0.1", "no other machine reaches"),
+        (f"{FOUND} --address {'x' * 64}.example", "does not resolve"),
         ("found Research", "cannot be a cluster's name"),
         ("found research --organisation St.Mary", "cannot be the name of an organisation"),
         ("join {line} --address 192.0.2.1", "give --yes"),
@@ -35,6 +40,18 @@ def test_nothing_is_left(
     words = line.format(line=LINE.text, expired=replace(LINE, expiry_s=1).text).split()
     assert run([*words, "--dir", str(tmp_path / "node")]) == 1
     assert said in capsys.readouterr().err
+    assert not any(tmp_path.iterdir())
+
+
+def test_a_line_is_pasted_in_pieces_and_another_processor_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("sys.stdin", io.StringIO(textwrap.fill(replace(LINE, processor=b"ours").text) + "\n"))
+    monkeypatch.setattr("veil.cli.founding.questions.is_attended", lambda: True)
+    monkeypatch.setattr("veil.cli.founding.machine.NewMachine._lacks", lambda self: ())
+    monkeypatch.setattr("veil.founding.processors.processor_mark", AsyncMock(return_value=b"else"))
+    assert run(["join", "--yes", "--no-systemd", "--share=50", "--address=192.0.2.1", f"--dir={tmp_path}"]) == 1
+    assert "rounds differently" in capsys.readouterr().err
     assert not any(tmp_path.iterdir())
 
 

@@ -23,11 +23,13 @@ async def test_units_name_this_installation_and_keep_an_operators_edits(tmp_path
         assert f"ExecStart={tmp_path}/bin/veil {service} run --dir /srv/node\n" in (units / f"veil-{service}.service").read_text()
         assert systemctl.call_args.args == (["systemctl", "enable", "--now", f"veil-{service}"],)
     assert "Environment=VEIL_CHAIN_PROGRAMS=/opt/veil/chain\n" in (units / "veil-chain.service").read_text()
-    own.check()
+    own.check(with_chain=False)
+    with pytest.raises(ConfigInvalid, match="/var/tmp is closed to it"):
+        SystemdServices(Path("/var/tmp/node")).check(with_chain=True)
     with pytest.raises(Conflict, match="runs the node in /srv/node"):
-        SystemdServices(Path("/srv/other")).check()
+        SystemdServices(Path("/srv/other")).check(with_chain=False)
     with pytest.raises(ConfigInvalid, match="cannot name"):
-        SystemdServices(Path("/srv/a %h")).check()
+        SystemdServices(Path("/srv/a %h")).check(with_chain=False)
 
     (units / "veil-node.service").write_text("edited")
     systemctl.return_value = Mock(returncode=1, stderr="no bus")

@@ -84,7 +84,7 @@ async def _found(machine: "NewMachine") -> None:
 
     if machine.answers.rpc:
         await ask_chain(machine.answers.rpc, "eth_chainId")  # before a mistyped one is stored
-    machine.prepare()
+    await machine.prepare()
     if not machine.answers.organisation:
         await _deploy(machine)
     elif not machine.answers.rpc:

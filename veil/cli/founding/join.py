@@ -10,7 +10,7 @@ from veil.cli.examples import examples
 from veil.cli.founding.questions import answer, ask_address, ask_share, is_attended, machine_options, refuse_changes
 from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.registry.administration import output_option
-from veil.errors import ConfigInvalid, DigestMismatch, Refused
+from veil.errors import ConfigInvalid, DigestMismatch, InvalidInput, Refused
 from veil.types import Address, PeerId, rfc3339
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def join(
 
     line = parse_line("".join(invitation)) if invitation else None
     if (answers := read_answers(directory)) is None:
-        line = line or parse_line(answer(None, "INVITATION", "The line from the inviter's mail"))
+        line = line or _ask_line()
         if line.expiry_s < time.time():
             raise Refused(f"the invitation expired at {rfc3339(line.expiry_s)}", hint="ask the inviter for a new one")
         if line.genesis and rpc:
@@ -73,6 +73,20 @@ def join(
     print_report(directory, output)
 
 
+def _ask_line() -> "InvitationLine":
+    """Reads on while the line is incomplete: mail programs break it, and the shell would run the other pieces."""
+    from veil.founding.invitation import parse_line
+
+    text = answer(None, "INVITATION", "The line from the inviter's mail")
+    while True:
+        try:
+            return parse_line(text)
+        except InvalidInput:
+            if not (more := click.prompt("The rest of it", default="", show_default=False, err=True)):
+                raise
+            text += more
+
+
 async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: bool) -> None:
     from veil.cli.founding.machine import ask_chain
     from veil.cli.founding.report import cluster_report
@@ -80,7 +94,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     rpc = machine.answers.rpc
     if rpc and (chain_id := await ask_chain(rpc, "eth_chainId")) != line.chain_id:
         raise ConfigInvalid(f"--rpc leads to the chain {chain_id}", hint=f"name an endpoint of the chain {line.chain_id}")
-    machine.prepare()
+    await machine.prepare()
     if not machine.answers.organisation:
         admitted = await _await_approvals(machine, line)
         if not (is_confirmed or click.confirm(CONFIRM, err=True)):

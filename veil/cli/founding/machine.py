@@ -35,6 +35,7 @@ from veil.errors import ConfigInvalid, DeadlineExceeded, Unavailable
 from veil.fhe.evaluation import installed
 from veil.founding import reception
 from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
+from veil.founding.processors import check_processor
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
 from veil.identity import Identity, peer_id_text
 from veil.members_chain import files
@@ -74,15 +75,18 @@ class NewMachine:
     def account(self) -> LocalSigner:
         return LocalSigner.load(key_file(self.directory, "operator.key"))
 
-    def prepare(self) -> None:
+    async def prepare(self) -> None:
         """Checks the machine, installs what it lacks, and only then stores the answers."""
         self._recall_environment()
         with self.steps.step("this machine has what a member needs"):
-            self._services.check()
+            self._services.check(with_chain=not self.answers.rpc)
             if lacks := list(self._lacks()):
                 raise ConfigInvalid("\n".join(lacks), hint="mend that, and run the command again")
         if self.kind is JoinKind.ORGANISATION and installed.missing():
             install_evaluator()
+        if self.answers.line and self.answers.line.processor and not self.answers.organisation:
+            with self.steps.step("this processor computes like the inviter's"):
+                await check_processor(self.answers.line.processor)
         if not self.answers.rpc and missing_programs():
             with self.steps.step("geth and CometBFT are installed"):
                 install_programs(self.steps.note)
@@ -109,6 +113,7 @@ class NewMachine:
         if shutil.disk_usage(nearest).free < DISK_MIN_GIB << 30:
             yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
         settings = load_settings(self.directory, self._settings(self.answers.rpc or "http://127.0.0.1", NOWHERE, 0))
+        yield from _address_faults(self.answers.address)
         if settings.operator_keystore:
             yield "VEIL_OPERATOR_KEYSTORE is set, and this command makes an account of its own: unset it"
         if self.answers.share_percent not in (100, round(100 * settings.capacity_share)):
@@ -247,6 +252,16 @@ async def ask_chain(rpc: str, method: str, *arguments: str) -> int:
         return int(await reach(endpoints, lambda one: one.call(str, method, *arguments)), 16)
     finally:
         await endpoints.close()
+
+
+def _address_faults(address: str) -> Iterator[str]:
+    """The machine's own name may resolve to its loopback, as Debian's does."""
+    if address in ("localhost", "::1") or address.startswith("127."):
+        yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up`"
+    try:
+        socket.getaddrinfo(address, None)  # noqa: TID251 - the operator names the own machine
+    except (OSError, UnicodeError):
+        yield f"--address: {address} does not resolve. If only the others can resolve it, add it to /etc/hosts"
 
 
 def _is_taken(port: int) -> bool:
