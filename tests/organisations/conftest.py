@@ -3,11 +3,15 @@
 import shutil
 import tempfile
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from tests.organisations.founders import Founders
 from tests.organisations.installed import install
+from tests.organisations.organisations import Organisations
+from tests.storms.cluster import machines
 from veil.runtime.daemon import available
 
 
@@ -25,3 +29,9 @@ def programs() -> Iterator[Path]:
     directory = Path(tempfile.mkdtemp(prefix="veil-installed-"))
     yield install(directory)
     shutil.rmtree(directory)
+
+
+@pytest.fixture
+def founders(programs: Path) -> Iterator[Founders]:
+    with machines("abcdwz") as cluster, closing(Founders(Organisations(cluster, programs))) as people:  # the last has a tiny disk
+        yield people

@@ -77,8 +77,8 @@ class Founders:
         (block,) = (block for block in blocks(PAGE) if block.typed and block.heading.startswith(heading))
         (keyboard, line), screen = pty.openpty(), one.home / f"screen-{len(self.terminals)}"
         screen.write_text(f"{one.name}$ {block.text.splitlines()[-1]}\n")
-        with screen.open("ab") as out, one.machine.cable.wire.inside():
-            command, variables = ["bash", "-euc", block.text], one.variables | known
+        with screen.open("ab") as out:
+            command, variables = [*one.at, "bash", "-euc", block.text], one.variables | known
             process = subprocess.Popen(command, stdin=line, stdout=out, stderr=out, env=variables, cwd=one.home, process_group=0)
         os.close(line)
         os.write(keyboard, answers.encode())
@@ -95,8 +95,8 @@ class Founders:
             assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
         os.write(joining.keyboard, b"y\n")
 
-    async def status(self, one: Operator, holds: Callable[[Obj], object], what: str) -> Obj:
-        deadline_s = time.monotonic() + PATIENCE_S
+    async def status(self, one: Operator, holds: Callable[[Obj], object], what: str, *, within_s: float = PATIENCE_S) -> Obj:
+        deadline_s = time.monotonic() + within_s
         while True:
             typed = await one.types("veil status -o json")
             assert typed.code == 0, typed.err
@@ -104,7 +104,7 @@ class Founders:
                 self.organisations.say(what)
                 return status
             assert time.monotonic() < deadline_s, f"{what}: {typed.out}"
-            await asyncio.sleep(10)
+            await asyncio.sleep(20)
 
     def close(self) -> None:
         for terminal in self.terminals:

@@ -39,7 +39,7 @@ class Reader:
         self.environment: Mapping[str, str] = {}
         """Beside what the blocks set."""
         self._programs = programs
-        self._at = at
+        self.at = at
 
     def knows(self, **values: str) -> None:
         """What the pages call by a name, and a reader fills in."""
@@ -72,7 +72,7 @@ class Reader:
 
     async def types(self, text: str, *, timeout_s: float = 180.0) -> Typed:
         process = await asyncio.create_subprocess_exec(
-            *(*self._at, "bash", "-c", _SESSION.format(text=text)),
+            *(*self.at, "bash", "-c", _SESSION.format(text=text)),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,

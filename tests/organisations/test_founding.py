@@ -1,27 +1,16 @@
 """Organisations found a cluster by the manual's page alone, with production keys (`make test-founding`)."""
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import closing
-from pathlib import Path
 
 import pytest
 
 from tests.organisations.founders import Founders, kill_services
-from tests.organisations.organisations import Organisations
-from tests.storms.cluster import machines
 from veil.types import Obj
 
 pytestmark = pytest.mark.timeout(3600)
 
 DEFAULTS = "\n\n\n"
 """Accepts three founders, the standard sizes and the whole machine."""
-
-
-@pytest.fixture
-def founders(programs: Path) -> Iterator[Founders]:
-    with machines("abcdwz") as cluster, closing(Founders(Organisations(cluster, programs))) as people:  # the last has a tiny disk
-        yield people
 
 
 def test_three_found_a_cluster_add_a_witness_and_a_fourth_and_expel_one(founders: Founders) -> None:
