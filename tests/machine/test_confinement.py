@@ -22,7 +22,9 @@ def test_the_process_that_serves_instances_has_limits(member: Member) -> None:
 
 def test_a_container_over_its_memory_is_killed_despite_swap_and_its_owner_learns_why(member: Member) -> None:
     def killed() -> dict | None:
-        found = {one["name"]: one for pod in pods(member.stranger, "modest") for one in pod["status"]["containerStatuses"]}
+        found = {
+            one["name"]: one for pod in pods(member.stranger, "modest") for one in pod["status"].get("containerStatuses", ())
+        }
         return found if found["hungry"].get("lastState") and found["hungry"]["restartCount"] else None
 
     assert member.guest.run("swapon --noheadings")

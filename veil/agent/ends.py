@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 from dataclasses import replace
+from ipaddress import IPv4Address
 
 from veil.agent.backoff import History
 from veil.agent.decisions import Observation, final, is_running
@@ -45,18 +46,24 @@ def lack_of_memory(message: str, seen: Observation) -> str:
     return OUT_OF_MEMORY if any(f"container {name} ended" in message for name in killed) else ""
 
 
-def container_reports(plan: InstancePlan, actual: Collection[Container], seen: Observation) -> tuple[ContainerReport, ...]:
+def container_reports(
+    plan: InstancePlan, actual: Collection[Container], seen: Observation, address: str = ""
+) -> tuple[ContainerReport, ...]:
     """Returns what the readers of an Instance's logs learn of each container."""
     there = {container.id: container for container in actual}
 
     def report(planned: Planned) -> ContainerReport:
         container, history = there.get(planned.spec.id), seen.histories[planned.name]
+        health = seen.healths.get(planned.name, ContainerHealth())
         return ContainerReport(
             name=planned.name,
             restarts=max(0, history.count),
             started_s=int(container.started_s) if container is not None and is_running(container) else 0,
-            is_over=final(plan, planned, container, history, seen.healths.get(planned.name, ContainerHealth())),
+            is_over=final(plan, planned, container, history, health),
             last_end=_reported(history.end) if history.end.reason else None,
+            has_started=health.started,
+            is_ready=health.ready,
+            address=int(IPv4Address(address or 0)),
         )
 
     return tuple(map(report, plan.everything))

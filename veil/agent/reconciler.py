@@ -217,7 +217,8 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
-        self._assignments.containers[key] = container_reports(plan, actual, seen)
+        address = self._networks.address_of(key.text) if self._networks is not None else ""
+        self._assignments.containers[key] = container_reports(plan, actual, seen, address)
         said = next((one.said for one in seen.troubles.values() if one.message == status.message), "")
         self._assignments.publish(key, status, said=said or lack_of_memory(status.message, seen))
         return decide(plan, actual, seen)

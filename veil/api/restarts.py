@@ -9,9 +9,11 @@ import logging
 from collections.abc import Callable
 from datetime import UTC, datetime
 
+from veil.api.kubernetes.pods import has_ended
 from veil.api.ports import ExecSource
 from veil.errors import Conflict, VeilError
-from veil.rollout.pod_identity import ENDING_SINCE, changed, ended
+from veil.manifest.ending import is_to_end
+from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
@@ -30,10 +32,14 @@ class PodRestarts:
 
     async def replace(self, instance: Obj, *, grace_s: int | None) -> None:
         """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
-        from the node.
+        from the node. A Job's finished pod only disappears.
 
         Raises Conflict where they are to leave it, and as :meth:`begin`.
         """
+        workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
+        if has_ended(instance) and workload is not None and is_to_end(workload["spec"]):
+            self._annotate(instance, lambda known: {DELETED: rfc3339(self._clock.now_s())})
+            return
         node = (instance.get("status") or {}).get("node", "")
         if (self._store.find("Node", "", node) or {"spec": {}})["spec"].get("unschedulable"):
             raise Conflict(f"{node} is cordoned: the pod would restart on that node", hint="`veil node drain` moves what it runs")
@@ -44,8 +50,8 @@ class PodRestarts:
 
         Raises Conflict for one that has ended for good (its work would be done twice), and what :class:`ExecSource` does.
         """
-        name, phase = instance["metadata"]["name"], (instance.get("status") or {}).get("phase")
-        if phase in ("Succeeded", "Failed"):
+        if has_ended(instance):
+            name = instance["metadata"]["name"]
             raise Conflict(f"{name} has finished permanently", hint="`veil rollout restart` runs its whole workload again")
         session = await self._execs.restart(instance, grace_s=grace_s)
         now = rfc3339(self._clock.now_s())

@@ -12,6 +12,7 @@ from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.fates.fields import Treatment
+from veil.manifest.kubernetes.bare_pods import with_stored_labels
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.pod_placement import reads_back_as
@@ -134,13 +135,13 @@ def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter
 
 
 def as_stored(new: Obj, admitted: Admitted, live: Obj | None) -> tuple[Obj, Admitted, tuple[str, ...]]:
-    """Returns ``new``, whose spec is the admitted one, with the stored requests and limits if its own mean the same.
+    """Returns ``new``, whose spec is the admitted one, with the stored requests, limits and labels if its own mean the same.
 
-    Where those cannot be compared with their author's, it also returns a warning.
+    Where the figures cannot be compared with their author's, it also returns a warning.
     """
-    if live is None or (same := with_stored_resources(new, live)) is new:
+    if live is None or (same := with_stored_resources(labelled := with_stored_labels(new, live), live)) is new:
         return new, admitted, ()
-    is_lost = is_reserved_only(live) and in_annotation(new)["spec"] != same["spec"]
+    is_lost = is_reserved_only(live) and in_annotation(labelled)["spec"] != same["spec"]
     return same, Admitted.of(same), (_RESERVED_ONLY,) if is_lost else ()
 
 

@@ -107,7 +107,21 @@ class Verbs:
         """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
         match, kind = self.matcher(caller, target, query), target.kind
         listed = self._store.list(kind.stored, target.namespace or None)
-        return [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
+        found = [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
+        if kind == POD:
+            shown = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in listed}
+            found += self._pods_without_instance(caller, target.namespace, shown, query)
+            found.sort(key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"]))  # pages go by the served name
+        return found
+
+    def _pods_without_instance(
+        self, caller: Caller, namespace: str, shown: set[tuple[str, str]], query: Mapping[str, str]
+    ) -> list[Obj]:
+        """Programs list a Pod as soon as they have created it."""
+        match = selector(labels=query.get("labelSelector", ""), fields=query.get("fieldSelector", ""))
+        written = (one for one in self._store.list("Workload", namespace or None) if is_shown(BARE_POD, one))
+        rest = (one for one in written if (one["metadata"]["namespace"], one["metadata"]["name"]) not in shown)
+        return list(filter(match, (served(caller, BARE_POD, one, self._store) for one in rest if caller.visible(one))))
 
     def listed(self, caller: Caller, kind: Kind, obj: Obj, query: Mapping[str, str]) -> Obj:
         """Returns a stored object as a list or watch shows it.

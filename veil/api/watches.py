@@ -158,6 +158,8 @@ class Watch:
         if before is not None and self._identity(before) != self._identity(obj):
             last = {**before, "metadata": {**before["metadata"], "resourceVersion": str(event.rv)}}
             return _line("DELETED", self._show(last)) + _line("ADDED", self._shown(obj))
+        if key in self._renamed and _name_in(self._show(obj)) != self._renamed[key][0] and not self._has_successor(key):
+            return _line("DELETED", self._last(obj)) + _line("ADDED", self._shown(obj))  # its containers outlast a single Pod
         if before is not None and is_news is not None and not is_news(before, obj):
             return b""
         return _line("MODIFIED" if before is not None else "ADDED", self._shown(obj))
@@ -174,10 +176,16 @@ class Watch:
         """What is sent of its end: under the name that the client knows, though what gave it that may be gone before it. Another
         one may have the name by now."""
         key = _key(obj)
-        name, shown = self._renamed.pop(key, ("", {}))
-        if not name or (key[0], name) in {(other[0], called) for other, (called, _) in self._renamed.items()}:
+        is_own = key in self._renamed and not self._has_successor(key)
+        _, shown = self._renamed.pop(key, ("", {}))
+        if not is_own:
             return self._show(obj)
         return {**shown, "metadata": {**shown["metadata"], "resourceVersion": obj["metadata"]["resourceVersion"]}}
+
+    def _has_successor(self, key: tuple[str, str]) -> bool:
+        """True if another object is sent under the name of this renamed one."""
+        name = self._renamed[key][0]
+        return any(other != key and (other[0], called) == (key[0], name) for other, (called, _) in self._renamed.items())
 
     def _farewell(self) -> bytes:
         lost = [obj for obj in self._seen.values() if obj is not None and not self._match(obj)]

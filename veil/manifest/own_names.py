@@ -31,7 +31,7 @@ WRITTEN_BY_VEIL = {
     *(_STORED, WITHHELD, RESERVED_ONLY, autoscaling.REST),
     *(f"{PREFIX}{kind}" for kind in ("deployment", "statefulset", "daemonset", "job", "pod")),
     *(f"{PREFIX}{name}" for name in ("restartedAt", "annotations-from-git", "supplied", "stopped")),
-    *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since")),
+    *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since", "pod-deleted")),
 }
 """Users read these annotations back and apply them again, so they are accepted anywhere."""
 

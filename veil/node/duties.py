@@ -27,6 +27,7 @@ from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.capability import refuse_repeats
 from veil.node.parts.circles import Duty
+from veil.node.peers.containers import REPORTS_REST_S
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
@@ -99,7 +100,7 @@ class Duties:
             once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
             once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
             once_caught_up("reasons why instances do not run", protocols.words.sync, WORDS_S),
-            once_caught_up("ends of containers", protocols.containers.sync, WORDS_S),
+            once_caught_up("containers", protocols.containers.sync, WORDS_S, rest_s=REPORTS_REST_S, woken_by_kinds=("Instance",)),
             Periodic("logs of child processes", ChildLogs(parts.base.settings.directory).sync, LOGS_S),
             once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
             once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),

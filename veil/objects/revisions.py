@@ -38,6 +38,12 @@ def keep(store: ObjectStore, workload: Obj) -> None:
         store.delete(KIND, namespace, one["metadata"]["name"])
 
 
+def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
+    """Returns the Revision that an Instance runs, if it is kept here."""
+    spec = instance["spec"]
+    return store.find(KIND, instance["metadata"]["namespace"], f"{spec.get('workload')}-{spec.get('generation')}")
+
+
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
     """Deletes the Revisions of a Workload that is gone."""
     for one in store.grouped(KIND, _workload_of).of((namespace, name)):

@@ -15,6 +15,9 @@ BEGUN_ANEW = "veil.dev/begun-anew"
 ENDING_SINCE = "veil.dev/ending-since"
 """This annotation says since when the old pod ends."""
 
+DELETED = "veil.dev/pod-deleted"
+"""This annotation says when a client deleted the finished pod."""
+
 RUNS_SINCE = "veil.dev/runs-since"
 """This annotation says where and since when the present pod runs."""
 

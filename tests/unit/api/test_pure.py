@@ -479,18 +479,19 @@ def test_local_parts_stay_with_the_object_and_not_with_its_name() -> None:
 def test_a_pod_of_an_instance_whose_workload_is_unknown() -> None:
     shown = pod(an_instance(phase="Failed", exitCode=3, reason="ContainerFailed"), None)
     assert shown["status"]["phase"] == "Failed"
-    assert shown["status"]["containerStatuses"][0]["state"] == {"terminated": {"exitCode": 3, "reason": "ContainerFailed"}}
+    assert shown["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 3
 
 
 def test_a_pod_shows_its_init_containers_and_counts_its_sidecars() -> None:
     inits: list[Obj] = [{"name": "migrate", "image": "a"}, {"name": "proxy", "image": "a", "restartPolicy": "Always"}]
-    workload = {"spec": {"template": {"containers": [{"name": "main", "image": "a"}], "initContainers": inits, "hostPID": True}}}
+    template = {"containers": [{"name": "main", "image": "a"}], "initContainers": inits, "hostPID": True}
+    workload = {"metadata": {}, "spec": {"template": template}}
     shown = pod(an_instance(phase="Running", ready=True), workload)
     assert (shown["spec"]["initContainers"], shown["spec"]["hostPID"], shown["status"]["veilReady"]) == (inits, True, "2/2")
     states = {one["name"]: [*one["state"]] for one in shown["status"]["initContainerStatuses"]}
     assert states == {"migrate": ["terminated"], "proxy": ["running"]}
     waiting = pod(an_instance(phase="Creating", reason="Initializing"), workload)["status"]
-    assert waiting["initContainerStatuses"][0]["state"]["waiting"]["reason"] == "Initializing"
+    assert waiting["initContainerStatuses"][0]["state"]["waiting"]["reason"] == "PodInitializing"
 
 
 def test_each_leaf_of_an_append_is_a_placement() -> None:

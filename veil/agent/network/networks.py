@@ -174,6 +174,10 @@ class RuntimeNetworks:
             hint="run it on a node with containerd, or without status.podIP and status.hostIP",
         )
 
+    def address_of(self, instance: str) -> str:
+        """Returns none: only the runtime knows."""
+        return ""
+
     def is_shared(self, instance: str) -> bool:
         """Returns False: only the runtime knows."""
         return False
@@ -248,6 +252,10 @@ class Networks:
     def addresses(self, instance: str) -> Addresses:
         """Returns the addresses of an Instance whose network was prepared."""
         return Addresses(self._records[instance].address, str(self._ways.gateway))
+
+    def address_of(self, instance: str) -> str:
+        """Returns the Instance's own address; empty while it has none."""
+        return record.address if (record := self._records.get(instance)) is not None else ""
 
     def is_shared(self, instance: str) -> bool:
         """True if the Instance is on the bridge, where others reach it."""

@@ -4,23 +4,26 @@ import msgspec
 
 from veil.api.access.guest_backups import claim_for_guests
 from veil.api.access.guests import Guest, as_seen
-from veil.api.kinds import KINDS, POD, Kind
+from veil.api.kinds import BARE_POD, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.kubernetes.core_nodes import core_node
 from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.endpoints import endpoint_slice, endpoints
-from veil.api.kubernetes.pods import identity, pod
+from veil.api.kubernetes.pods import identity, is_deleted, pod
 from veil.api.ports import Caller
 from veil.client.kinds import CONTROLLERREVISIONS, CORE_NODES, ENDPOINTS, ENDPOINTSLICES, PODS, REPLICASETS
 from veil.errors import InvalidInput
+from veil.manifest.ending import ended
 from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
+from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
+from veil.rollout.work import ALL_SUCCEEDED
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
 
@@ -33,10 +36,13 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     obj = as_seen(caller, obj)
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
-        shown = pod(obj, of)
+        shown = pod(obj, of, revisions.of_instance(store, obj))
         if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
             shown = bare_pods.running(of, shown)
         return with_defaults(shown)
+    if kind is BARE_POD and (record := ended(obj)) is not None and desired_of(obj).is_over:
+        phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
+        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:
@@ -109,6 +115,8 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 
 def is_shown(kind: Kind, obj: Obj) -> bool:
     """True if a stored object is one of ``kind``: several kinds share the Workloads out."""
+    if kind is POD:
+        return not is_deleted(obj)
     if kind.resource == REPLICASETS:
         return deployments.holds(obj["spec"]["workload"])
     if kind.resource == CONTROLLERREVISIONS:

@@ -1,6 +1,5 @@
 """A Pod without an owner, as `kubectl run` makes one, is a Workload with one replica, which has the workload's own name."""
 
-import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -9,6 +8,7 @@ from veil.manifest.ending import ends
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pods import OWN_NAME, described, is_bare, template_schema
+from veil.manifest.kubernetes.spreading import CONSTRAINTS
 from veil.manifest.schemas import Schema
 from veil.manifest.values.located import Path
 from veil.types import Obj
@@ -17,8 +17,6 @@ VERSION = "v1"
 KIND = "Pod"
 
 OWNER = PodOwner(VERSION, KIND, ignored={}, kept=(), unspread="Veil keeps only the pods of one workload apart: use a Deployment")
-
-_ANNOTATION = re.compile(r"metadata\.annotations\['(.+)'\]")
 
 
 def holds(workload: Obj) -> bool:
@@ -35,13 +33,39 @@ def workload_of(pod: Obj) -> Obj:
 
 
 def _of_template(metadata: object, pod: Obj) -> Obj:
-    """Returns what its programs can ask for: its labels, and the annotations that it names."""
+    """Returns the labels and annotations that its programs ask for. All others can change while it runs."""
     if not isinstance(metadata, dict):
         return {}
-    notes = metadata.get("annotations") or {}
-    asked = {found[1] for path in _field_paths(pod["spec"]) if (found := _ANNOTATION.fullmatch(path))}
-    told = {name: note for name, note in notes.items() if name in asked} if isinstance(notes, dict) else {}
-    return {name: value for name, value in (("labels", metadata.get("labels")), ("annotations", told)) if value}
+    paths, told = set(_field_paths(pod["spec"])), {}
+    affinity = pod["spec"].get("affinity")
+    if pod["spec"].get(CONSTRAINTS) or (isinstance(affinity, dict) and affinity.get("podAntiAffinity")):
+        paths.add("metadata.labels")  # its selectors are judged by them
+    for part in ("labels", "annotations"):
+        given = metadata[part] if isinstance(metadata.get(part), dict) else {}
+        is_whole = part == "labels" and "metadata.labels" in paths
+        told[part] = {name: text for name, text in given.items() if is_whole or f"metadata.{part}['{name}']" in paths}
+    return {part: texts for part, texts in told.items() if texts}
+
+
+def with_stored_labels(new: Obj, live: Obj) -> Obj:
+    """Returns ``new`` with the labels of the stored template if the Pod still has them all, so that it does not run again.
+
+    Templates have all labels if their programs ask for all, or if a release before 0.8.0 stored them.
+    """
+    if new["kind"] != "Workload" or not (holds(new) and holds(live)):
+        return new
+    template, stored = new["spec"]["template"], live["spec"]["template"]
+    labels, (wanted, before) = new["metadata"].get("labels") or {}, map(_labels_in, (template, stored))
+    is_same = set(_field_paths(template)) == set(_field_paths(stored)) and wanted.items() <= labels.items()
+    if wanted == before or not is_same or not before.items() <= labels.items():
+        return new
+    metadata = {part: texts for part, texts in (template.get("metadata", {}) | {"labels": before}).items() if texts}
+    rest = {name: value for name, value in template.items() if name != "metadata"}
+    return {**new, "spec": {**new["spec"], "template": rest | ({"metadata": metadata} if metadata else {})}}
+
+
+def _labels_in(template: Obj) -> Obj:
+    return dict((template.get("metadata") or {}).get("labels") or {})
 
 
 def _field_paths(part: Any) -> Iterator[str]:
@@ -83,10 +107,13 @@ def pod_of(workload: Obj) -> Obj:
 def running(workload: Obj, pod: Obj) -> Obj:
     """Returns the ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
     written = pod_of(workload)
-    own = {name: written["metadata"][name] for name in ("name", "uid", "annotations") if name in written["metadata"]}
+    names = ("name", "uid", "annotations", "ownerReferences")
+    own = {name: written["metadata"][name] for name in names if name in written["metadata"]}
+    given = {name: value for name, value in pod["metadata"]["labels"].items() if name.startswith("veil.dev/")}
+    own["labels"] = (written["metadata"].get("labels") or {}) | _labels_in(workload["spec"]["template"]) | given
     return {
         **pod,
-        "metadata": {**pod["metadata"], **own},
+        "metadata": {name: value for name, value in pod["metadata"].items() if name != "ownerReferences"} | own,
         "spec": {**written["spec"], "nodeName": pod["spec"]["nodeName"]},
     }
 

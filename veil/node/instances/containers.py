@@ -1,18 +1,20 @@
 """Shows an Instance's containers in its status, with the fields that Kubernetes has for them. Pure."""
 
+from ipaddress import IPv4Address
+
 from veil.types import Obj, rfc3339
 from veil.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
 from veil.wire.placement.rounds import InstanceStatus
 
 
-def has_ends(status: InstanceStatus) -> bool:
-    """True if a container has failed or restarted. Until then the Instance's status says enough of each."""
-    return bool(status.restarts or status.exit_code)
+def has_begun(status: InstanceStatus) -> bool:
+    """True if a container has started. Until then the Instance's status says enough of each."""
+    return status.phase != "Pending" or bool(status.restarts or status.exit_code)
 
 
 def still_true(containers: list[Obj], status: InstanceStatus) -> list[Obj]:
     """Returns what stays shown of the containers after a new status of their node, until that node has reported them again."""
-    if not has_ends(status) or status.restarts < sum(one["restartCount"] for one in containers):  # it has begun anew
+    if not has_begun(status) or status.restarts < sum(one["restartCount"] for one in containers):  # it has begun anew
         return []
     if status.phase in ("Succeeded", "Failed"):
         containers = [{name: one[name] for name in one if name != "state" or "running" not in one[name]} for one in containers]
@@ -21,7 +23,9 @@ def still_true(containers: list[Obj], status: InstanceStatus) -> list[Obj]:
 
 def container_status(report: ContainerReport) -> Obj:
     """Returns one entry of ``status.containers``. A container that waits has no ``state``: the Instance's reason says why."""
-    shown: Obj = {"name": report.name, "restartCount": report.restarts}
+    shown: Obj = {"name": report.name, "restartCount": report.restarts, "started": report.has_started, "ready": report.is_ready}
+    if report.address:
+        shown["address"] = str(IPv4Address(report.address))
     if report.started_s:
         shown["state"] = {"running": {"startedAt": rfc3339(report.started_s)}}
     if report.last_end is not None:

@@ -15,7 +15,8 @@ from msgspec.structs import replace
 
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
-from veil.node.instances.containers import container_status, has_ends, still_true
+from veil.manifest.kubernetes.pods import is_bare
+from veil.node.instances.containers import container_status, has_begun, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
@@ -187,9 +188,9 @@ class InstanceReports:
             self._show(live, key.object_id, status, bound)
             self.events.note(live, reason, words, live.get("status", {}).get("node", ""), usual=False)
 
-    def with_ends(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas of which a container has failed or restarted, and their nodes."""
-        return self._placed(has_ends)
+    def begun(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        """Returns the replicas of which a container has started, and their nodes."""
+        return self._placed(has_begun)
 
     def _placed(self, chosen: Callable[[InstanceStatus], bool]) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
         return {
@@ -203,7 +204,7 @@ class InstanceReports:
         """Shows what ``peer`` has reported of a replica's containers, unless that has moved or begun anew meanwhile."""
         status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
         live = self._find(*key)
-        if live is None or status is None or bound is None or bound.leaf.peer != peer or not has_ends(status):
+        if live is None or status is None or bound is None or bound.leaf.peer != peer or not has_begun(status):
             return
         before = live.get("status", {})
         with self._store.batch(hurried=False):
@@ -319,6 +320,8 @@ class InstanceReports:
     def _refresh(self, workload: Obj) -> bool:
         """Recomputes one status if it may differ. Returns False while an Instance has yet to be ready for long enough."""
         key, now_s = _key(workload), self._clock.now_s()
+        if is_bare(workload["spec"]):
+            self._relabel(workload)
         mine, shown = instances_of(self._store, object_id(*key)), self._shows(object_id(*key))
         settled = sum(settles_s(workload, obj) <= now_s for obj in mine)
         made_of, version = [str(shown), str(settled), *map(_version, mine)], _version(workload)
@@ -327,6 +330,13 @@ class InstanceReports:
             version = _version(self._write_status(workload, status))
         self._computed[key] = [*made_of, version]
         return settled == len(mine)
+
+    def _relabel(self, pod: Obj) -> None:
+        """Gives the Instance of a single Pod its present labels, so that watches of pods report their change."""
+        for obj in instances_of(self._store, object_id(*_key(pod))):
+            labels = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]["labels"]
+            if labels != obj["metadata"].get("labels"):
+                self._store.put({**obj, "metadata": {**obj["metadata"], "labels": labels}})
 
     def _write_status(self, workload: Obj, status: Obj) -> Obj:
         self.is_writing_status = True

@@ -1,4 +1,4 @@
-"""Home nodes ask the winners which container of an Instance has ended, and why."""
+"""Home nodes ask the winners how each container of an Instance fares."""
 
 import asyncio
 import logging
@@ -11,7 +11,7 @@ from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.instances.reports import InstanceReports
-from veil.node.peers.words import ASKED_AGAIN_S, DEADLINE_S
+from veil.node.peers.words import ASKED_AGAIN_S, DEADLINE_S, WORDS_S
 from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.peers.containers import REPLICAS_MAX, ContainerReport, ContainersAnswer, ContainersQuestion
@@ -21,11 +21,20 @@ log = logging.getLogger(__name__)
 
 CONTAINERS = "containers/1"
 
+REPORTS_REST_S = 0.02
+
 Reports = tuple[ContainerReport, ...]
 
 
+def _pause_s(status: InstanceStatus, containers: Reports) -> float:
+    """While one container keeps a replica from being ready, the others can change without a new status."""
+    if not containers:
+        return ASKED_AGAIN_S
+    return WORDS_S if not status.ready and sum(not one.is_over for one in containers) > 1 else math.inf
+
+
 class MeshContainers:
-    """Answers home nodes. Where this node is one, :meth:`sync` asks once for each status that follows a container's end."""
+    """Answers home nodes. Where this node is one, :meth:`sync` asks once for each status of a replica that has begun."""
 
     def __init__(
         self, *, mesh: Mesh, access: Access, clock: Clock, here: Callable[[ReplicaKey], Reports], reports: InstanceReports
@@ -36,15 +45,15 @@ class MeshContainers:
         self._here = here
         self._reports = reports
         self._asked: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
-        """By replica: at which status its winner was asked, and when it is asked again because it had no answer."""
+        """By replica: at which status its winner was asked, and when it is asked again."""
         mesh.serve(CONTAINERS, self._serve)
 
     async def sync(self) -> None:
         """Asks each winner for up to REPLICAS_MAX replicas. The next call asks for the rest."""
-        now_s, ended = self._clock.monotonic_s(), self._reports.with_ends()
-        self._asked = {key: asked for key, asked in self._asked.items() if key in ended}
+        now_s, begun = self._clock.monotonic_s(), self._reports.begun()
+        self._asked = {key: asked for key, asked in self._asked.items() if key in begun}
         due: dict[PeerId, dict[ReplicaKey, InstanceStatus]] = {}
-        for key, (peer, status) in ended.items():
+        for key, (peer, status) in begun.items():
             before, again_s = self._asked.get(key, (None, now_s))
             if (now_s >= again_s or not same(before, status)) and self._mesh.peer_id in self._access.homes(key.namespace_id):
                 due.setdefault(peer, {})[key] = status
@@ -56,7 +65,7 @@ class MeshContainers:
         for key in keys:
             if containers := answers.get(key):
                 self._reports.show_containers(key, peer, containers)
-            self._asked[key] = statuses[key], math.inf if containers else self._clock.monotonic_s() + ASKED_AGAIN_S
+            self._asked[key] = statuses[key], self._clock.monotonic_s() + _pause_s(statuses[key], containers or ())
 
     async def _ask(self, peer: PeerId, keys: Sequence[ReplicaKey]) -> Sequence[Reports]:
         if peer == self._mesh.peer_id:

@@ -46,6 +46,11 @@ class ContainerReport(Message, frozen=True, tag="veil/container-report.1"):
     is_over: bool = False
     """True if it is not started again."""
     last_end: ContainerEnd | None = None
+    has_started: bool = False
+    """True once its startup probe has succeeded."""
+    is_ready: bool = False
+    address: Annotated[int, Meta(ge=0, lt=2**32)] = 0
+    """The IPv4 address that its programs have; 0 if the node has given it none."""
 
 
 _Reports = Annotated[tuple[ContainerReport, ...], Meta(max_length=CONTAINERS_MAX)]

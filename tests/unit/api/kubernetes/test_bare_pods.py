@@ -11,6 +11,7 @@ from tests.doubles.waiting import ENOUGH_S
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, NotFound
+from veil.manifest.kubernetes.bare_pods import workload_of
 
 WEB: dict[str, Any] = {
     "apiVersion": "v1",
@@ -25,6 +26,7 @@ async def test_one_is_there_from_the_moment_that_it_is_written(served: FakeNode)
         made = await client.create(PODS, WEB, "default")
         assert (made["kind"], made["metadata"]["name"], made["status"]["phase"]) == ("Pod", "web", "Pending")
         assert (await client.get(PODS, "web", "default"))["status"]["phase"] == "Pending"
+        assert [len((await client.list(PODS, "default", labels=one))["items"]) for one in ("run=web", "run=db")] == [1, 0]
         with pytest.raises(AlreadyExists):
             await client.create(PODS, WEB, "default")
         assert (await client.list(DEPLOYMENTS, "default"))["items"] == [], "it is no Deployment"
@@ -60,7 +62,7 @@ async def test_while_it_is_replaced_the_newest_has_the_name(served: FakeNode) ->
         await client.create(PODS, WEB, "default")
         for name in ("web-1-0", "web-2-0"):
             served.store.put(an_instance(name))
-        assert [one["metadata"]["name"] for one in (await client.list(PODS, "default"))["items"]] == ["web-1-0", "web"]
+        assert [one["metadata"]["name"] for one in (await client.list(PODS, "default"))["items"]] == ["web", "web-1-0"]
 
 
 @pytest.mark.parametrize("from_list", [False, True])
@@ -90,6 +92,31 @@ async def test_the_end_of_one_that_was_replaced_is_not_its_successor_s(served: F
         assert await told(changes) == ("ADDED", "web")
         served.store.delete("Instance", "default", "web-1-0")
         assert await told(changes) == ("DELETED", "web-1-0")
+
+
+async def test_a_watch_hears_of_its_end_though_its_containers_still_stop(served: FakeNode) -> None:
+    async with served.client() as client:
+        await client.create(PODS, WEB, "default")
+        served.store.put(an_instance("web-1-0"))
+        changes = client.watch(PODS, "default")
+        assert await told(changes) == ("ADDED", "web")
+        await client.delete(PODS, "web", "default")
+        served.store.put(an_instance("web-1-0", phase="Terminating"))
+        assert await told(changes) == ("DELETED", "web")
+
+
+@pytest.mark.parametrize("is_older", [False, True], ids=["new", "stored with its labels in the template"])
+async def test_a_label_changes_nothing_that_runs(served: FakeNode, is_older: bool) -> None:
+    async with served.client() as client:
+        written = workload_of(WEB)
+        written["spec"]["template"] |= {"metadata": {"labels": {"run": "web"}}} if is_older else {}
+        before = await client.create(WORKLOADS, written, "default")
+        served.store.put(an_instance("web-1-0"))
+        for value in ("no", "yes", None):
+            await client.patch(PODS, "web", {"metadata": {"labels": {"checked": value}}}, "default")
+            shown = (await client.get(PODS, "web", "default"))["metadata"]
+            assert (shown["labels"]["run"], shown["labels"].get("checked"), "ownerReferences" in shown) == ("web", value, False)
+            assert (await client.get(WORKLOADS, "web", "default"))["spec"] == before["spec"]
 
 
 async def told(changes: AsyncIterator[Change]) -> tuple[str, str]:

@@ -39,7 +39,7 @@ def test_it_is_a_workload_of_one_replica_that_has_its_name() -> None:
     workload = validate_object(workload_of(pod()))
     assert (holds(workload), deployments.holds(workload)) == (True, False)
     assert workload["spec"]["template"]["identity"] == "Name"
-    assert workload["spec"]["template"]["metadata"] == {"labels": {"run": "web"}}
+    assert (workload["metadata"]["labels"], workload["spec"]["template"].get("metadata")) == ({"run": "web"}, None)
     assert workload["spec"]["confidential"] is True
     shown = pod_of(workload)
     assert (shown["apiVersion"], shown["kind"], shown["metadata"]["name"]) == ("v1", "Pod", "web")

@@ -1,16 +1,17 @@
 """A home node shows which container of a replica elsewhere has ended, and why. No other node learns it."""
 
 import asyncio
+from unittest.mock import ANY
 
 import pytest
 from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.peers.words_scene import KEY, Scene, troubled
-from veil.api.kubernetes.pods import pod
+from veil.api.kubernetes.pod_status import PodStatus
 from veil.manifest.validation import rules
 from veil.node.peers.containers import CONTAINERS, MeshContainers
-from veil.node.peers.words import ASKED_AGAIN_S
+from veil.node.peers.words import ASKED_AGAIN_S, WORDS_S
 from veil.types import Obj
 from veil.wire.codec import decode, encode
 from veil.wire.peers.containers import REPLICAS_MAX, ContainerEnd, ContainerReport, ContainersAnswer, ContainersQuestion
@@ -29,6 +30,7 @@ SHOWN = {
     "terminated": {
         "reason": "OOMKilled",
         "exitCode": 137,
+        "containerID": ANY,
         "startedAt": "1970-01-01T00:00:01Z",
         "finishedAt": "1970-01-01T00:00:02Z",
     }
@@ -48,7 +50,7 @@ def home_of(scene: Scene, *reports: ContainerReport) -> MeshContainers:
 
 def shown(scene: Scene) -> Obj:
     (instance,) = scene.world.store.list("Instance")
-    return dict(pod(instance, {"spec": {"template": {"containers": [{"name": "main"}, {"name": "side"}]}}})["status"])
+    return PodStatus("uid", {"containers": [{"name": "main"}, {"name": "side"}]}, instance["status"]).shown()
 
 
 def asked(scene: Scene) -> int:
@@ -61,7 +63,7 @@ async def test_the_pod_and_one_event_say_which_container_ran_out_of_memory(scene
     for observed_s in (5, 6):
         scene.say(replace(RESTARTED, observed_s=observed_s))
         await home.sync()
-    assert [(one["restartCount"], one.get("lastState")) for one in shown(scene)["containerStatuses"]] == [(1, SHOWN), (0, None)]
+    assert [(one["restartCount"], one.get("lastState")) for one in shown(scene)["containerStatuses"]] == [(1, SHOWN), (0, {})]
     (event,) = [one for one in scene.world.store.list("Event") if one["reason"] == "OOMKilled"]
     assert (event["type"], event["message"], event["count"]) == ("Warning", "container main ran out of memory", 1)
     assert asked(scene) == 1
@@ -75,6 +77,16 @@ async def test_one_that_is_not_restarted_has_it_as_its_state(scene: Scene) -> No
     scene.say(InstanceStatus(phase="Failed", reason="Error", exit_code=137))
     await home_of(scene, ContainerReport(name="main", is_over=True, last_end=END)).sync()
     assert (shown(scene)["veilStatus"], shown(scene)["containerStatuses"][0]["state"]) == ("OOMKilled", SHOWN)
+
+
+async def test_the_address_is_shown_and_only_an_unready_replica_is_asked_again(scene: Scene) -> None:
+    home = home_of(scene, replace(QUIET, name="main", address=0x0A000007, is_ready=True), QUIET)
+    for is_ready, questions, column in ((False, 2, "1/2"), (True, 3, "2/2")):
+        scene.say(InstanceStatus(phase="Running", ready=is_ready))
+        for _ in range(2):
+            await home.sync()
+            await asyncio.sleep(WORDS_S + 1)
+        assert (asked(scene), shown(scene)["podIP"], shown(scene)["veilReady"]) == (questions, "10.0.0.7", column)
 
 
 async def test_a_node_of_an_older_release_is_asked_rarely(scene: Scene) -> None:
@@ -96,5 +108,7 @@ async def test_a_node_that_may_not_read_logs_gets_nothing(scene: Scene) -> None:
 
 
 def test_the_largest_answer_fits_into_a_message() -> None:
-    answer = ContainersAnswer(replicas=((replace(GREEDY, name="n" * 63),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX)
+    answer = ContainersAnswer(
+        replicas=((replace(GREEDY, name="n" * 63, address=2**32 - 1),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX
+    )
     assert decode(encode(answer), ContainersAnswer) == answer

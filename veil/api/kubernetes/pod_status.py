@@ -1,0 +1,170 @@
+"""Words an Instance's status as a kubelet words a Pod's. Veil's own reasons go into the messages. Pure.
+
+The Instance's status comes first, and its node's report of the containers a moment later. Until then, and where none comes, each
+container shows what the Instance's status implies. Fields named ``veil…`` feed the printed columns.
+"""
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from veil.manifest.sidecars import is_sidecar
+from veil.types import Obj
+from veil.wire.peers.containers import OOM_KILLED
+
+ENDED = ("Succeeded", "Failed")
+
+_PHASES = {"Creating": "Pending", "Terminating": "Running"} | {phase: phase for phase in ("Pending", "Running", *ENDED)}
+_BEING_PLACED = ("", "Placing", "Appending", "Listening")
+_BETWEEN_RUNS = ("CrashLoopBackOff", "Restarting")
+_UNFIT_IMAGE = ("ImageNotAllowed", "ImageNotSigned", "ImageNotVerified", "ImageRefusedByNode")
+_UNFIT_TEMPLATE = ("ObjectMissing", "DatasetRefused", "HostForbidden", "NetworkForbidden")
+_WAITING = {
+    **dict.fromkeys(_BETWEEN_RUNS, "CrashLoopBackOff"),
+    **dict.fromkeys(_UNFIT_IMAGE, "ErrImagePull"),
+    **dict.fromkeys(_UNFIT_TEMPLATE, "CreateContainerConfigError"),
+    "ImagePullBackOff": "ImagePullBackOff",
+    "ContainerError": "RunContainerError",
+}
+"""Programs give up on these reasons of Kubernetes. With any other, a container is still being created."""
+
+
+@dataclass(frozen=True, slots=True)
+class PodStatus:
+    """Shows ``status``, that of an Instance, for the Pod with this ``uid`` and ``spec``."""
+
+    uid: str
+    spec: Obj
+    status: Obj
+
+    def shown(self) -> Obj:
+        inits = [self._container(one, is_init=True) for one in self._inits]
+        mains = [self._container(one, is_init=False) for one in self.spec["containers"]]
+        lasting = mains + [one for one, init in zip(inits, self._inits, strict=True) if is_sidecar(init)]
+        address = next((one["address"] for one in self.status.get("containers", ()) if "address" in one), "")
+        placed = {"containerStatuses": mains, "initContainerStatuses": inits, "startTime": self._start_time}
+        placed |= {"podIP": address, "podIPs": address and [{"ip": address}]}
+        return {
+            "phase": "Running" if self._is_between_runs else _PHASES.get(self._phase, "Unknown"),
+            "reason": self._reason,
+            "message": self.status.get("message", ""),
+            "conditions": list(self._conditions()),
+            **{name: value for name, value in placed.items() if value and self._is_placed},
+            "veilReady": f"{sum(one['ready'] for one in lasting)}/{len(lasting)}",
+            "veilStatus": self._column(),
+            "veilRestarts": self.status.get("restarts", 0),
+        }
+
+    @property
+    def _phase(self) -> str:
+        return str(self.status.get("phase", "Pending"))
+
+    @property
+    def _reason(self) -> str:
+        return str(self.status.get("reason", ""))
+
+    @property
+    def _words(self) -> str:
+        return ": ".join(filter(None, (self._reason, self.status.get("message"))))
+
+    @property
+    def _inits(self) -> list[Obj]:
+        return list(self.spec.get("initContainers", ()))
+
+    @property
+    def _is_placed(self) -> bool:
+        return bool(self.status.get("node") or self.status.get("peer")) or self._phase != "Pending"
+
+    @property
+    def _is_initialised(self) -> bool:
+        return self._phase in ("Running", "Terminating", "Succeeded") or all(map(self._has_done_its_part, self._inits))
+
+    @property
+    def _is_between_runs(self) -> bool:
+        """In Kubernetes a Pod does not become Pending again when a container waits for its restart."""
+        return self._phase == "Creating" and self._is_initialised and self._reason in _BETWEEN_RUNS
+
+    @property
+    def _start_time(self) -> str:
+        """A node that first hears of a running replica knows of its placement only from then on."""
+        runs = [run for one in self.status.get("containers", ()) for run in one.get("state", {}).values()]
+        return min(filter(None, (self._since("Placed"), *(one.get("startedAt") for one in (self.status, *runs)))), default="")
+
+    def _report(self, container: Obj) -> Obj:
+        return next((one for one in self.status.get("containers", ()) if one["name"] == container["name"]), {})
+
+    def _has_done_its_part(self, init: Obj) -> bool:
+        state = self._report(init).get("state", {})
+        return bool(state) if is_sidecar(init) else state.get("terminated", {}).get("exitCode") == 0
+
+    def _since(self, kind: str) -> str:
+        return next((one.get("lastTransitionTime", "") for one in self.status.get("conditions") or () if one["type"] == kind), "")
+
+    def _conditions(self) -> Iterator[Obj]:
+        ready = bool(self.status.get("ready"))
+        unready = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}.get(self._phase, "ContainersNotReady")
+        if self._is_placed or self._reason not in _BEING_PLACED:
+            yield self._condition("PodScheduled", "Unschedulable", holds=self._is_placed, like="Placed")
+        if self._is_placed:
+            yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed")
+            yield self._condition("ContainersReady", unready, holds=ready, like="Ready")
+        yield from (one for one in self.status.get("conditions") or () if one.get("type") != "Ready")
+        yield self._condition("Ready", unready, holds=ready, like="Ready")
+
+    def _condition(self, kind: str, otherwise: str, *, holds: bool, like: str) -> Obj:
+        """It has the time of the Instance's condition ``like``."""
+        said = {"reason": ""} if holds else {"reason": otherwise, "message": self._words}
+        return {"type": kind, "status": str(holds), **said} | ({"lastTransitionTime": at} if (at := self._since(like)) else {})
+
+    def _container(self, container: Obj, *, is_init: bool) -> Obj:
+        report, is_step = self._report(container), is_init and not is_sidecar(container)
+        count = report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts", 0))
+        state, last = report.get("state") or self._implied(is_init=is_init, is_step=is_step), report.get("lastState", {})
+        if is_step and self._is_initialised and "terminated" not in state:
+            state = self._implied(is_init=True, is_step=True)
+        runs, is_alone = "running" in state, len(self.spec["containers"]) + sum(map(is_sidecar, self._inits)) == 1
+        ready = runs and bool(self.status.get("ready") or (report.get("ready") and not is_alone))
+        run_id, last_id = (self._run_id(container, number) for number in (count, count - ("waiting" not in state)))
+        return {
+            "name": container["name"],
+            "image": container.get("image", ""),
+            "imageID": "",
+            "ready": state.get("terminated", {}).get("exitCode") == 0 if is_step else ready,
+            "started": ready or (runs and report.get("started", self._reason != "NotStarted")),
+            "restartCount": count,
+            "state": _with_id(state, run_id),
+            "lastState": _with_id(last, last_id),
+            **({"containerID": run_id} if last or "waiting" not in state else {}),
+        }
+
+    def _implied(self, *, is_init: bool, is_step: bool) -> Obj:
+        if is_step and self._is_initialised:
+            return self._terminated(0, "Completed")
+        if self._phase in ("Running", "Terminating"):
+            return {"running": {"startedAt": self.status["startedAt"]} if self.status.get("startedAt") else {}}
+        if self._phase in ENDED and (self._is_initialised or not self.status.get("containers")):
+            failed = self._phase == "Failed"  # programs judge by the code, and an eviction or a loss has none
+            return self._terminated(self.status.get("exitCode") or 137 * failed, "Error" if failed else "Completed")
+        usual = "PodInitializing" if self._inits else "ContainerCreating"
+        has_its_turn = is_init or self._is_initialised or not self.status.get("containers")
+        return {"waiting": {"reason": _WAITING.get(self._reason, usual) if has_its_turn else usual, "message": self._words}}
+
+    def _terminated(self, code: int, reason: str) -> Obj:
+        """The run lay between these times."""
+        times = {"startedAt": self._start_time, "finishedAt": self.status.get("observedAt")}
+        return {"terminated": {"exitCode": code, "reason": reason} | {name: at for name, at in times.items() if at}}
+
+    def _run_id(self, container: Obj, number: int) -> str:
+        """Differs for each run of a container, and says nothing of its node."""
+        return "veil://" + hashlib.sha256(f"{self.uid}/{container['name']}/{number}".encode()).hexdigest()
+
+    def _column(self) -> str:
+        """Returns what `kubectl get pods` prints as the status."""
+        if self._phase in ("Running", "Succeeded", "Terminating"):
+            return self._phase
+        ends = (one.get("state", {}).get("terminated", {}).get("reason") for one in self.status.get("containers", ()))
+        return OOM_KILLED if self._phase == "Failed" and OOM_KILLED in ends else self._reason or self._phase
+
+
+def _with_id(state: Obj, run_id: str) -> Obj:
+    return {"terminated": state["terminated"] | {"containerID": run_id}} if "terminated" in state else state
