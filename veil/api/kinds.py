@@ -294,6 +294,13 @@ NETWORKING_INGRESS = Kind(
     ),
     categories=(),
 )
+HTTPROUTE = Kind(
+    resource=names.HTTPROUTES,
+    stored="Ingress",
+    anchored=True,
+    columns=(Column("Hostnames", "hosts:spec.rules"), _AGE),
+    categories=(),
+)
 _OF_POLICIES = (
     Column("Ingress", "count:spec.ingress", "integer", description="rules for incoming connections"),
     Column("Egress", "count:spec.egress", "integer", description="rules for outgoing connections"),
@@ -454,7 +461,7 @@ KINDS = (
     *(AUTOSCALER_V2, AUTOSCALER_V1),
     *(WORKLOAD, INSTANCE, NODE, NAMESPACE, PLACEMENT, GITSOURCE, CRONJOB, CONFIGMAP, SECRET, SERVICE, CLAIM),
     *(NETWORKING_INGRESS, KUBERNETES_POLICY, INGRESS, NETWORKPOLICY, AUTOSCALER),
-    *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE),
+    *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE, HTTPROUTE),
     *_NEEDLESS,
 )
 """Kubernetes' own before ours: of two kinds with one name kubectl takes the first, and knows more about that one."""

@@ -356,6 +356,8 @@ class Verbs:
                 autoscaled.warn_of_count(asked, new, self._store)
             if kind.stored == AUTOSCALER.stored:
                 autoscaled.warn_of_homes(new["metadata"]["namespace"], self._store)
+            if kind.stored == "Ingress" and not is_shown(kind, new):
+                raise InvalidInput("spec.route: not allowed for an Ingress of Kubernetes", hint="write an HTTPRoute")
             if not is_shown(kind, new):
                 raise InvalidInput(
                     f"spec.template.spec.restartPolicy: not allowed for a {kind.resource.kind}",

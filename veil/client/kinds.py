@@ -71,6 +71,7 @@ SERVICES = Resource(kind="Service", plural="services", short_names=("svc",))
 CORE_SERVICES = Resource(kind="Service", plural="services", group="", version="v1", short_names=("svc",))
 INGRESSES = Resource(kind="Ingress", plural="ingresses", short_names=("ing",))
 NETWORKING_INGRESSES = Resource(kind="Ingress", plural="ingresses", group="networking.k8s.io", version="v1", short_names=("ing",))
+HTTPROUTES = Resource(kind="HTTPRoute", plural="httproutes", group="gateway.networking.k8s.io", version="v1")
 NETWORKPOLICIES = Resource(kind="NetworkPolicy", plural="networkpolicies", short_names=("netpol",))
 KUBERNETES_POLICIES = Resource(
     kind="NetworkPolicy", plural="networkpolicies", group="networking.k8s.io", version="v1", short_names=("netpol",)
@@ -127,7 +128,7 @@ NEEDLESS = (
 
 RESOURCES = (
     *(WORKLOADS, INSTANCES, NODES, NAMESPACES, PLACEMENTS, GITSOURCES, CRONJOBS, CONFIGMAPS, SECRETS, SERVICES),
-    *(INGRESSES, NETWORKPOLICIES, AUTOSCALERS),
+    *(INGRESSES, HTTPROUTES, NETWORKPOLICIES, AUTOSCALERS),
     *(DEPLOYMENTS, DAEMONSETS, STATEFULSETS, JOBS, PODS, CLAIMS, EVENTS),
     *(KEYEPOCHS, CLUSTERPOLICIES),
 )

@@ -95,6 +95,9 @@ async def _served(directory: Path) -> Entries:
             ("HorizontalPodAutoscaler", {"scaleTargetRef": {"kind": "Workload", "name": "hello"}, "maxReplicas": 2}),
         ):
             node.store.put({**a_gitsource(), "kind": kind, "spec": spec})
+        route = {"parentRefs": [{"name": "veil"}], "rules": [{"backendRefs": [{"name": "a", "port": 80}]}]}
+        named = a_gitsource()["metadata"] | {"name": "route"}
+        node.store.put({**a_gitsource(), "kind": "Ingress", "metadata": named, "spec": {"route": route}})
         await _audited(node, world)
         await _previewed(node, directory)
         write(directory / "config", {"test": unix_config(node.socket)}, "test")

@@ -71,6 +71,8 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     if form == "endpoints":
         return ",".join(address for one in value or () for address in one["addresses"]) or "<none>"
     if form == "hosts":
+        if named := dig(obj, ["spec", "hostnames"]) or dig(obj, ["spec", "route", "hostnames"]):  # of an HTTPRoute
+            return ",".join(map(str, named))
         return ",".join(dict.fromkeys(str(rule.get("host", "*")) for rule in value or [{}]))
     if form == "reference":
         return f"{dig(value, ['kind'])}/{dig(value, ['name'])}" if value else "<withheld>"

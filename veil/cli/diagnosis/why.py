@@ -97,7 +97,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     """Raises NotFound."""
     from veil.cli.diagnosis.claim_notes import condition_of
     from veil.cli.missing import ObjectMissing
-    from veil.client.kinds import CLAIMS, GITSOURCES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
+    from veil.client.kinds import CLAIMS, GITSOURCES, HTTPROUTES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
     from veil.errors import ConfigInvalid
 
     kind, slash, name = target.rpartition("/")
@@ -106,7 +106,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         return [of_source(client.get(GITSOURCES, name, where))]
     if resource == SERVICES and name:
         return of_service(client.get(SERVICES, name, where))
-    if resource == INGRESSES and name:
+    if resource in (INGRESSES, HTTPROUTES) and name:
         return [of_ingress(client.get(INGRESSES, name, where))]
     if resource.kind == CLAIMS.kind and name:
         claim = client.get(CLAIMS, name, where)

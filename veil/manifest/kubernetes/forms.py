@@ -15,7 +15,7 @@ from veil.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_
 from veil.manifest.fates.messages import table
 from veil.manifest.kubernetes import autoscaling, bare_pods, cronjobs, daemonsets, deployments, jobs, statefulsets, volume_claims
 from veil.manifest.kubernetes.pods import is_as_it_is
-from veil.manifest.network import ingresses
+from veil.manifest.network import http_routes, ingresses
 from veil.manifest.network.network_policies import types_of
 from veil.manifest.network.service_addresses import is_shown_alone
 from veil.manifest.schemas import API_VERSION, Schema
@@ -44,8 +44,8 @@ class KubernetesForm(NamedTuple):
 
     @property
     def message(self) -> str:
-        """Returns the name of its type among Kubernetes' messages."""
-        return table().kinds[f"{self.api_version} {self.kind}"]
+        """Returns the name of its type among Kubernetes' messages; empty for a custom resource."""
+        return table().kinds.get(f"{self.api_version} {self.kind}", "")
 
     def read(self, obj: Obj) -> Obj:
         """Returns ``obj`` in our form."""
@@ -70,7 +70,7 @@ def unheard(obj: Obj) -> list[tuple[Path, str]]:
 def asked_in_vain(obj: Obj) -> Iterator[Unhonoured]:
     """Yields the fields of a valid object that are not honoured, by their places in Kubernetes' form."""
     form = next((form for form in FORMS if form.stored == obj["kind"] and form.holds(obj)), None)
-    if form is None:
+    if form is None or not form.message:
         return in_metadata(obj["metadata"], obj["kind"])
     return unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
 
@@ -249,6 +249,17 @@ FORMS = (
         ingresses.shown,
         as_is,
         lambda: schemas.schema("Ingress"),
+        lambda obj: not http_routes.holds(obj),
+    ),
+    KubernetesForm(
+        http_routes.VERSION,
+        http_routes.KIND,
+        ingresses.KIND,
+        http_routes.ours,
+        http_routes.shown,
+        http_routes.written_at,
+        http_routes.schema,
+        http_routes.holds,
     ),
     KubernetesForm(
         POLICIES_VERSION,

@@ -6,7 +6,7 @@ of such controllers is ever complete. Only writes are checked: an object that is
 
 import ipaddress
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from veil.manifest.network import ingresses
 from veil.manifest.network.node_ports import OPENS
@@ -78,6 +78,8 @@ _PUBLIC_CLASSES = {
 }
 """A class whose name consists of these words is a controller's usual one, which serves everybody."""
 
+_PUBLIC_GATEWAYS = _PUBLIC_CLASSES | {"web", "websecure", "http", "https", "gw", "eg", "edge", "main", "shared", "prod"}
+
 _FOR_SITES = re.compile(r"ingress|haproxy|nginx|traefik|apisix|pomerium|contour|ambassador|ngrok|citrix|gloo")
 _LIMITING_A_SITE = re.compile(
     r"allow|deny|white-?list|black-?list|block-?list|source-range|internal|private|auth(?!or\b)|jwt|oidc|policy|policies"
@@ -100,6 +102,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
         way_out = "if everybody may reach the site; otherwise delete the Ingress, or check clients in the program"
         yield from _class(("spec", "ingressClassName"), obj["spec"].get("ingressClassName", ""), way_out)
         yield from _class(("metadata", "annotations", _CLASS), annotations.get(_CLASS, ""), way_out)
+        yield from _gateways(obj["spec"].get(ingresses.ROUTE, {}).get("parentRefs", ()))
         names = [name for name in annotations if name != _CLASS and not ingresses.is_of_known_controller(name)]
     elif obj["kind"] == "Service" and obj["spec"].get("type") in OPENS:
         way_out = "if everybody may reach its ports; otherwise use the type ClusterIP"
@@ -146,6 +149,17 @@ def _is_private(text: str) -> bool:
 def _class(path: Path, name: str, way_out: str) -> Iterator[tuple[Path, str]]:
     if not _words(name) <= _PUBLIC_CLASSES:
         yield path, f"the class {name} may keep the site private, and Veil has no such class: write veil {way_out}"
+
+
+def _gateways(parents: Iterable[Obj]) -> Iterator[tuple[Path, str]]:
+    for index, parent in enumerate(parents):
+        unknown = [field for field in ("name", "sectionName") if not _words(parent.get(field, "")) <= _PUBLIC_GATEWAYS]
+        for field in unknown + ["namespace"] * bool(_LIMITING.search(parent.get("namespace", ""))):
+            yield (
+                ("spec", ingresses.ROUTE, "parentRefs", index, field),
+                f"{parent[field]} may keep the site private, and Veil has no such Gateway: write veil if everybody may reach the "
+                "site; otherwise delete the route, or check clients in the program",
+            )
 
 
 def _is_harmless(name: str, value: str) -> bool:

@@ -14,6 +14,9 @@ from veil.types import Obj
 KIND = "Ingress"
 NETWORKING_VERSION = "networking.k8s.io/v1"
 
+ROUTE = "route"
+"""An HTTPRoute has this field in place of the rules (:mod:`veil.manifest.network.http_routes`)."""
+
 ISSUERS = ("cert-manager.io/cluster-issuer", "cert-manager.io/issuer")
 ASKED = "kubernetes.io/tls-acme"
 """Set to true, this annotation asks for a certificate of whichever issuer there is."""
@@ -76,7 +79,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
         said = _split(name)[1]
         if is_of_known_controller(name) and said not in _LIFTED and _USUAL.get(said) != value:
             yield ("metadata", "annotations", name), "is not supported: remove it, and check that the site works without it"
-    if "defaultBackend" not in spec and not spec.get("rules"):
+    if "defaultBackend" not in spec and ROUTE not in spec and not spec.get("rules"):
         yield ("spec",), "has no backend: name rules, or a defaultBackend"
     for path, backend in _backends(spec):
         if len(backend["service"]["port"]) != 1:

@@ -12,7 +12,7 @@ from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.network import exposure, ingresses, network_policies, node_ports
+from veil.manifest.network import exposure, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
@@ -70,6 +70,7 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         yield from _service(obj["spec"])
     if obj["kind"] == "Ingress":
         yield from ingresses.broken(obj)
+        yield from http_routes.broken(obj) if http_routes.holds(obj) else ()
     yield from exposure.broken(obj)
     if obj["kind"] == "NetworkPolicy":
         yield from network_policies.broken(obj)
@@ -394,6 +395,7 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
         yield from autoscalers.remarks(obj)
     if obj["kind"] == ingresses.KIND:
         yield from ingresses.remarks(obj)
+        yield from http_routes.remarks(obj) if http_routes.holds(obj) else ()
     yield from own_names.remarks(obj)
     yield from _without_network(obj)
     yield from _revealing_policy(obj)

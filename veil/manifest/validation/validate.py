@@ -32,8 +32,8 @@ _INSTEAD = {
     "ReplicationController": "write a Deployment",
     "PersistentVolume": "persistent data is in directories of nodes, which a PersistentVolumeClaim gets without it",
     "IngressClass": "leave it out: home nodes serve each Ingress without a controller",
-    **dict.fromkeys(("HTTPRoute", "IngressRoute", "Route", "VirtualService", "HTTPProxy"), "write an Ingress"),
-    **dict.fromkeys(("Gateway", "GatewayClass"), "leave it out, and write an Ingress for each HTTPRoute"),
+    **dict.fromkeys(("IngressRoute", "Route", "VirtualService", "HTTPProxy"), "write an Ingress"),
+    **dict.fromkeys(("Gateway", "GatewayClass"), "leave it out: home nodes serve each HTTPRoute to everybody, without a Gateway"),
     **dict.fromkeys(("GRPCRoute", "TCPRoute", "TLSRoute", "UDPRoute"), "write a Service of type LoadBalancer"),
     **dict.fromkeys(("Endpoints", "EndpointSlice"), "write a Service with a selector"),
     **dict.fromkeys(

@@ -11,11 +11,12 @@ import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from veil.errors import VeilError
+from veil.manifest.network.http_routes import with_rules
 from veil.manifest.network.ingresses import hosts
 from veil.manifest.schemas import API_VERSION
 from veil.node.sites.certified import CERTIFICATE, KEY, TLS, names_in, span_of, text_of
 from veil.node.sites.issuing import Issued, Order, issue
-from veil.node.sites.planning import ACCOUNT, THUMBPRINT, Key, Problem, key_of
+from veil.node.sites.planning import ACCOUNT, THUMBPRINT, Key, Problem, is_sound, key_of
 from veil.objects.canonical import Admitted
 from veil.services.state import Site
 from veil.store.objects import ObjectStore
@@ -77,7 +78,8 @@ class SiteCertificates:
 
     async def sync(self) -> None:
         """Looks once at all certificates that are wanted, one after the other."""
-        wanted = [one for one in self._store.list("Ingress") if (one.get("spec") or {}).get("issuer")]
+        issued = (one for one in self._store.list("Ingress") if (one.get("spec") or {}).get("issuer"))
+        wanted = [with_rules(one) for one in issued if is_sound(one)]
         self.problems = {key: why for key, why in self.problems.items() if key in map(key_of, wanted)}
         for ingress in wanted:
             if self._acts(key_of(ingress)[0]):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from veil.errors import InvalidInput
+from veil.manifest.network import http_routes
 from veil.manifest.network.ingresses import broken, hosts
 from veil.manifest.schemas import schema
 from veil.manifest.validation.quick_check import conforms
@@ -57,9 +58,9 @@ def planned(
     ``own`` gives the node's own certificate, or raises InvalidInput.
     """
     listed = sorted(ingresses, key=lambda one: (str(one["metadata"].get("creationTimestamp", "")), *key_of(one)))
-    ordered = [one for one in listed if _is_sound(one)]
+    ordered = [http_routes.with_rules(one) for one in listed if is_sound(one)]
     holders = _holders(ordered, held)
-    problems: dict[Key, list[Problem]] = {key_of(one): [] if one in ordered else [MALFORMED] for one in listed}
+    problems: dict[Key, list[Problem]] = {key_of(one): [MALFORMED] for one in listed} | {key_of(one): [] for one in ordered}
     ways: dict[str, dict[tuple[str, bool], SiteRoute]] = {}
     certified: dict[str, dict[str, None]] = {}
     redirected, proven = set[str](), set[str]()
@@ -119,9 +120,11 @@ def claims(spec: Obj) -> list[str]:
     return list(dict.fromkeys([*named, *certified]))
 
 
-def _is_sound(ingress: Obj) -> bool:
+def is_sound(ingress: Obj) -> bool:
     """Writers of the namespace can use other programs than Veil, and haproxy reads what is in it."""
-    return conforms(ingress["spec"], schema("Ingress")["properties"]["spec"]) and not any(broken(ingress))
+    if not conforms(ingress["spec"], schema("Ingress")["properties"]["spec"]) or any(broken(ingress)):
+        return False
+    return not http_routes.holds(ingress) or not any(http_routes.broken(ingress))
 
 
 def _holders(ordered: Sequence[Obj], held: Mapping[str, str]) -> dict[str, str]:

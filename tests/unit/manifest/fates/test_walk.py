@@ -203,7 +203,7 @@ def walked(form: KubernetesForm, seen: set[str] | None) -> Walk:
 
 def test_every_field_has_a_fate() -> None:
     seen: set[str] = set()
-    walks = [walked(form, seen) for form in FORMS]
+    walks = [walked(form, seen) for form in FORMS if form.message]
     faults = {key: fault for walk in walks for key, fault in walk.faults.items()}
     assert not faults, "give each a line in veil/manifest/fates/fields.py, or a valid value in samples.py"
     for key, fate in FATES.items():

@@ -25,7 +25,7 @@ MANIFESTS = Path(__file__).parents[4] / "manifests"
 GOOD = (MANIFESTS / "hello.yaml").read_text()
 PEER = peer_id_text(Identity(Secret(b"p" * 32)).peer_id)
 
-FORMS = "Deployment, DaemonSet, StatefulSet, Job, Pod"
+FORMS = "Deployment, DaemonSet, StatefulSet, Job, Pod, HTTPRoute"
 KNOWN = (
     "Workload, Namespace, Node, Instance, GitSource, ConfigMap, Secret, PersistentVolumeClaim, CronJob, Service, Ingress, "
     "NetworkPolicy, HorizontalPodAutoscaler"
@@ -535,7 +535,7 @@ def test_kinds_of_kubernetes_that_nobody_writes_here() -> None:
     ("version", "kind", "said"),
     [
         ("networking.k8s.io/v1", "IngressClass", "IngressClass is not supported: leave it out"),
-        ("gateway.networking.k8s.io/v1", "HTTPRoute", "HTTPRoute is not supported: write an Ingress"),
+        ("gateway.networking.k8s.io/v1", "Gateway", "Gateway is not supported: leave it out"),
         ("scheduling.k8s.io/v1", "PriorityClass", "PriorityClass is not supported: leave it out"),
         ("v1", "LimitRange", "LimitRange is not supported: leave it out"),
         ("v1", "ResourceQuota", "ResourceQuota is not supported: leave it out"),
