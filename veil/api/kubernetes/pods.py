@@ -5,7 +5,7 @@ import uuid
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
 from veil.manifest.fates.messages import fields_of
 from veil.manifest.kubernetes import deployments
-from veil.manifest.kubernetes.pods import IgnoredFields, pod_of
+from veil.manifest.kubernetes.pods import pod_of
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
 from veil.manifest.pod_labels import given_labels
 from veil.manifest.runtime_class import class_of
@@ -52,8 +52,8 @@ def is_deleted(instance: Obj) -> bool:
 
 def _written(workload: Obj) -> Obj:
     """Returns the template and the placement, as far as a Pod has fields for them."""
-    spec, own = workload["spec"], deployments.OWNER.pods_of(workload)
-    whole = pod_of(spec["template"], spec.get("placement") or {}, own, IgnoredFields())
+    spec, owner = workload["spec"], deployments.OWNER._replace(kind=kind_of(workload))
+    whole = pod_of(spec["template"], spec.get("placement") or {}, owner.pods_of(workload), owner.noted(workload))
     return {name: value for name, value in whole.items() if name in fields_of("core/v1.PodSpec")}
 
 

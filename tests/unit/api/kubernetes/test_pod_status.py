@@ -61,7 +61,11 @@ def test_a_container_behind_a_failed_init_container_has_never_run() -> None:
 
 
 async def test_the_pod_of_a_job_has_its_template_and_can_be_deleted_at_the_end(served: FakeNode) -> None:
-    fields = {"restartPolicy": "Never", "nodeSelector": {"disk": "ssd"}, "securityContext": {"runAsUser": 7}}
+    fields = {
+        "restartPolicy": "Never",
+        "nodeSelector": {"a": "b", "kubernetes.io/os": "linux"},
+        "securityContext": {"runAsUser": 7},
+    }
     template = {"metadata": {"annotations": {"note": "1"}}, "spec": MAIN | fields}
     async with served.client() as client:
         job = await client.create(JOBS, {"metadata": {"name": "sum"}, "spec": {"template": template}}, "default")
