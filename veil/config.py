@@ -255,6 +255,13 @@ class NodeSettings:
         "consented",
     )
     api_listen: str = _setting("VEIL_API_LISTEN", "host:port of the API (TLS, bearer token)", str, "127.0.0.1:0")
+    api_approvals: tuple[str, ...] = _setting(
+        "VEIL_API_APPROVALS",
+        "what the node's token and operators may approve in the console, comma separated: members (with the organisation's "
+        "vote), datasets (programs on them); empty leaves both to commands on this machine",
+        value.some_of("members", "datasets"),
+        (),
+    )
     api_names: tuple[str, ...] = _setting(
         "VEIL_API_NAMES",
         "names and addresses at which others reach the API, comma separated: the certificate has all, the kubeconfig the first",

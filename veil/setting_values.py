@@ -266,6 +266,10 @@ def one_of(*words: str) -> Callable[[str], str]:
     return parse
 
 
+def some_of(*words: str) -> Callable[[str], tuple[str, ...]]:
+    return lambda text: tuple(map(one_of(*words), texts(text)))
+
+
 def url(text: str) -> str:
     """One alone."""
     if len(found := urls(text)) != 1:

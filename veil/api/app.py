@@ -10,6 +10,7 @@ from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.fits import FitRoutes
 from veil.api.routes.objects import ObjectRoutes
+from veil.api.routes.overview import OverviewRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
 from veil.api.routes.reports import ReportRoutes
 from veil.api.routes.requests import API_BODY_MAX_BYTES
@@ -26,6 +27,7 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         FitRoutes(backend),
         BackupRoutes(backend),
         ClaimRoutes(backend),
+        OverviewRoutes(backend),
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)

@@ -7,6 +7,7 @@ from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
+from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
@@ -31,6 +32,8 @@ class ApiSources:
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
     backups: BackupSource | None = None
+    overview: OverviewSource | None = None
+    datasets: DatasetSource | None = None
     lacks: Callable[[], Sequence[str]] = tuple
     """Returns what the node needs to do its work and does not have, one line each."""
     pids: Callable[[], Mapping[str, int]] = dict

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 @click.option("--port", type=click.IntRange(0, 65535), default=0, help="the port on 127.0.0.1 (default: any free one)")
 @click.pass_obj
 def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
-    """Open the console in a browser, until Ctrl-C. It shows members, workloads, rounds, keys and events.
+    """Open the console in a browser, until Ctrl-C. It shows whether all is well, and manages workloads and backups.
 
     The console listens on this machine only, and asks the kubeconfig's node. The printed address works once, within five minutes.
     From another machine, use `ssh -L PORT:127.0.0.1:PORT` and give the same PORT to --port.
@@ -44,7 +44,9 @@ async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
 
 
 def words() -> dict[str, Any]:
-    """Returns what `veil why` says of each reason."""
+    """Returns what `veil why` says of each reason, and what `veil doctor` advises for a node's conditions."""
     from veil.cli.diagnosis.explanations import EXPLANATIONS
+    from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON
 
-    return {reason: {**known._asdict(), "cause": str(known.cause)} for reason, known in EXPLANATIONS.items()}
+    of_nodes = {f"Node.{name}": {"todo": todo} for name, todo in (ADVICE | ADVICE_BY_REASON).items()}
+    return {reason: {**known._asdict(), "cause": str(known.cause)} for reason, known in EXPLANATIONS.items()} | of_nodes

@@ -13,7 +13,7 @@ from aiohttp import web
 from veil import __version__
 from veil.access.log import AccessLog
 from veil.client.kubeconfig import KubeConfig
-from veil.console import applying, live, pages
+from veil.console import applying, live, pages, workloads
 from veil.console.guards import ConsoleAddress, give_headers, guard, halves_of, refusal
 from veil.console.login import Login, Visitor
 from veil.console.relay import pass_on
@@ -132,6 +132,7 @@ class Console:
         app.router.add_get("/live", follow)
         app.router.add_post("/apply", apply)
         app.router.add_get("/manifest/{plural}/{namespace}/{name}", manifest)
+        workloads.add_to(app.router, self._node)
         app.router.add_route("*", "/{root:apis?}/{rest:.+}", ask)
         return app
 

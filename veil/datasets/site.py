@@ -12,11 +12,12 @@ import msgspec
 from veil.config import NodeSettings
 from veil.datasets.approvals import Approval, Approvals, WaitingProgram, WaitingPrograms
 from veil.datasets.judging import DatasetTerms
+from veil.datasets.programs import DatasetProgram
 from veil.datasets.record import DatasetRecord, RecordEntry, RecordEvent
 from veil.datasets.rules import Dataset
 from veil.datasets.rules_file import DEFAULT_FILE, datasets_in, read_content
 from veil.durable import replace_file
-from veil.errors import ConfigInvalid, VeilError
+from veil.errors import ConfigInvalid, NotFound, VeilError
 from veil.types import Clock
 from veil.wire.datasets import APPROVED_OWNERS_MAX
 
@@ -64,6 +65,23 @@ class DatasetFiles:
                 hint="remove one from the file, or with `veil dataset withdraw`",
             )
         return terms
+
+    def terms_of(self, name: str) -> DatasetTerms:
+        """Returns one dataset. Raises NotFound, and what :meth:`read` raises."""
+        if (terms := self.read().get(name)) is None:
+            raise NotFound(f"this node has no dataset {name}", hint=f"name it in {self.rules}")
+        return terms
+
+    def requested(self, name: str, request: str) -> DatasetProgram:
+        """Returns the program that waits under this id. Blocks. Raises NotFound, or ConfigInvalid if it cannot be approved."""
+        program = next((one.program for one in self.waiting.of(name) if one.program.id == request), None)
+        if program is None:
+            raise NotFound(f"no request {request} waits for dataset {name}", hint="`veil dataset list` shows the ids")
+        if not program.digest:
+            raise ConfigInvalid(
+                "the request names no digest, and a tag can be moved", hint="ask the owner to write IMAGE@sha256:…"
+            )
+        return program
 
 
 def _with_approvals(dataset: Dataset, approvals: Iterable[Approval]) -> DatasetTerms:

@@ -5,7 +5,7 @@ names, as in Kubernetes, and outlive the workload.
 """
 
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import ORIGIN, origin_of, places_of
@@ -55,6 +55,12 @@ def own_address(workload: Obj, volume: str, replica: int) -> ClaimAddress:
 def as_own(workload: Obj, claim: str) -> ClaimAddress | None:
     """Returns the volume and replica of a stored workload whose own claim has that name, be that replica wanted or not."""
     return next((one for one in _readings(workload, claim) if one.volume and one.owner == workload["metadata"]["name"]), None)
+
+
+def claims_in(workload: Obj, claims: Iterable[Obj]) -> list[Obj]:
+    """Returns those of the namespace's ``claims`` that replicas of the workload have."""
+    named = claims_of(workload, 0) if workload.get("metadata") else []
+    return [one for one in claims if named and (one["metadata"]["name"] in named or as_own(workload, one["metadata"]["name"]))]
 
 
 def _readings(workload: Obj, claim: str) -> Iterator[ClaimAddress]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from veil.manifest.claims import as_own, claims_of, is_terminating
+from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import is_for_one_pod
 from veil.types import Obj
 
@@ -18,12 +18,6 @@ def condition_of(claim: Obj) -> Obj:
         return {"reason": "ClaimBound", "message": f"its data is on {status.get('veilNode') or 'a node that has left'}"}
     by_type: dict[str, Obj] = {one["type"]: one for one in status.get("conditions") or ()}
     return by_type.get("DataHeld", {"reason": "ClaimUnused"})
-
-
-def claims_in(workload: Obj, claims: Iterable[Obj]) -> list[Obj]:
-    """Returns those of the namespace's ``claims`` that replicas of the workload have."""
-    named = claims_of(workload, 0) if workload.get("metadata") else []
-    return [one for one in claims if named and (one["metadata"]["name"] in named or as_own(workload, one["metadata"]["name"]))]
 
 
 def waiting_notes(claims: Iterable[Obj]) -> Iterator[str]:

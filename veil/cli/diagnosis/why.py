@@ -315,8 +315,9 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
 def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
     """A replica's status says only that its data is not there for it. Its claims say whether their owner has to decide."""
     from veil.cli.diagnosis.backup_notes import backup_notes
-    from veil.cli.diagnosis.claim_notes import claims_in, condition_of, waiting_notes
+    from veil.cli.diagnosis.claim_notes import condition_of, waiting_notes
     from veil.client.kinds import CLAIMS, INSTANCES, NODES
+    from veil.manifest.claims import claims_in
 
     workload = _workload_of(client, where, diagnosis)
     claims = claims_in(workload, client.list(CLAIMS, where)["items"])

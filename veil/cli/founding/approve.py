@@ -9,14 +9,7 @@ from veil.cli.founding.questions import answer, directory_option
 from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.output import dump, progress
 from veil.cli.registry.administration import output_option
-from veil.errors import NotFound, Untrusted
 from veil.types import Obj
-
-GAINS = {
-    "organisation": "a vote, can run other members' workloads, and may get a share of the keys",
-    "node": "no vote of its own, and can run other members' workloads",
-    "witness": "no vote and no workloads. It validates the chain, and so reads it",
-}
 
 
 @click.command(epilog=examples({"approve, and type the words as you hear them": "veil approve lab"}))
@@ -50,23 +43,13 @@ def approve(name: str | None, words: str | None, directory: Path, output: str) -
 
 
 async def _approve(directory: Path, name: str, words: str | None) -> Obj:
-    from veil.cli.founding.council import invitation_fields, own_cluster
-    from veil.founding.words import parse_words, six_words
+    from veil.cli.founding.council import own_cluster
+    from veil.founding.approval import GAINS, approve_heard, invitation_fields, requests_of
 
-    async with own_cluster(directory) as (answers, chain, council, genesis):
-        invited = [one for one in await council.invitations() if one.name == name]
-        if not (asking := [one for one in invited if one.request]):
-            if invited:
-                raise NotFound(f"{name} has not asked yet", hint="they run `veil join` first, which prints the words")
-            raise NotFound(f"no invitation of {name} is open", hint="`veil status` shows the members, and who is invited")
+    async with own_cluster(directory) as cluster:
+        asking = await requests_of(cluster.council, name)
         for one in map(invitation_fields, asking):
             click.echo(f"the {one['kind']} {name} asks from {one['address']}. It gets {GAINS[one['kind']]}", err=True)
-        heard = parse_words(answer(words, "--words", "The six words that the joiner reads out"))
-        matching = (one for one in asking if six_words(answers.charter, genesis, chain.deploy_block, one.digest) == heard)
-        if (meant := next(matching, None)) is None:
-            raise Untrusted(
-                f"these are not the words of the request of {name}, so nothing was approved",
-                hint=f"if you typed right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",
-            )
+        heard = answer(words, "--words", "The six words that the joiner reads out")
         with progress(f"approving {name}"):
-            return invitation_fields(await council.approve(meant.ticket, meant.digest))
+            return await approve_heard(cluster, asking, heard)

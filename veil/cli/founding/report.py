@@ -14,9 +14,9 @@ from veil.client.kinds import KEYEPOCHS, NODES
 from veil.config import ENV_FILE
 from veil.errors import ConfigInvalid, Unavailable
 from veil.founding.answers import members_answers, read_answers
-from veil.founding.survival import TWO_ORGANISATIONS, spare_machines, survival, witness_advice
+from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
+from veil.founding.survival import TWO_ORGANISATIONS
 from veil.members_chain.files import ChainFiles
-from veil.members_chain.status import chain_status
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Obj
 
@@ -31,17 +31,8 @@ async def cluster_report(directory: Path) -> Obj:
     if not (has_node or has_chain):
         raise ConfigInvalid(f"there is no node in {directory}", hint="name it with --dir, or run `veil found` or `veil join`")
     terms = ConsentFiles(directory).membership()
-    report: Obj = {"cluster": answers.charter.cluster if answers else "", "founders": terms.founders if terms else 0}
-    report |= {
-        "organisations": [],
-        "witnesses": [],
-        "chain": None,
-        "keys": None,
-        "spareMachines": None,
-        "survives": [],
-        "next": [],
-    }
-    parts = [("chain", _add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node
+    report = empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
+    parts = [("chain", add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node
     is_whole = has_node
     for name, add in parts:
         try:
@@ -50,57 +41,22 @@ async def cluster_report(directory: Path) -> Obj:
             is_whole = False
             report["next"].append(f"you: the {name} does not answer ({error.message}). {error.hint}")
     if is_whole:
-        validators = len(report["chain"]["validators"]) if has_chain else None
-        keys = report["keys"] or {"members": 0, "threshold": 0}
-        report["spareMachines"] = spare_machines(validators, keys["members"], keys["threshold"])
-        report["survives"] = survival(validators, keys["members"], keys["threshold"])
-        report["next"] += witness_advice(validators)
+        add_survival(report)
+        report["next"] += advice_for(report)
     return report
-
-
-async def _add_chain(directory: Path, report: Obj) -> None:
-    status = await chain_status(directory)
-    report["chain"] = {
-        "block": status.height,
-        "stopped": status.is_stopped,
-        "needed": status.needed,
-        "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
-    }
-    silent = [one.name for one in status.validators if not one.signs]
-    report["next"] += [f"{name}: its validator does not sign (`veil chain status` on its machine)" for name in silent]
-    if status.is_stopped and silent:
-        report["next"].append("all others, if that machine is lost for good: `veil chain recover`")
 
 
 async def _add_members(directory: Path, report: Obj) -> None:
     async with registry_read(directory, None) as (chain, projection):
-        voters, nodes = [row for row in projection.organisations() if not row.witness], projection.members().values()
-        report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
-        report["organisations"] = [
-            {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
-            for row in voters
-        ]
-        if (council := await council_of(chain)) is None:
-            return
-        invitations = await council.invitations()
-        for one in invitations:
-            asked = [row.shown for row in voters if row.id not in one.approvals and (one.needed > 1 or row.id == one.inviter)]
-            if one.request is None:
-                report["next"].append(f"{one.name}: `veil join`, with the line of its invitation")
-            else:
-                report["next"].append(
-                    f"{', '.join(asked)}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)"
-                )
-        missing = report["founders"] - len(voters) - sum(one.kind == "organisation" for one in invitations)
-        if missing > 0 and projection.active_epoch() is None:
-            report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
+        add_members(report, projection)
+        if (council := await council_of(chain)) is not None:
+            add_invitations(report, projection, await council.invitations())
 
 
 async def _add_keys(directory: Path, report: Obj) -> None:
     with BlockingClient(unix_config(directory / "api.sock")) as client:
         node, epochs = own_node(client.list(NODES)["items"]), client.list(KEYEPOCHS)["items"]
-    for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]):
-        report["keys"] = {name: spec[name] for name in ("epoch", "threshold", "parameters")} | {"members": len(spec["committee"])}
+    add_keys(report, epochs)
     are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
     report["next"] += [f"this node: {said}" for said in unmet(node, (*NEEDED, *OF_KEYS) if are_due else NEEDED)]
 

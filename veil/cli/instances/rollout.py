@@ -1,6 +1,5 @@
 """Implements `veil rollout`, which replaces all instances of a workload, shows how far that is, and goes back."""
 
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -14,9 +13,6 @@ from veil.cli.older_nodes import as_known_to
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
-
-RESTARTED_AT = "veil.dev/restartedAt"
-"""This annotation makes the template another one."""
 
 
 @click.group(cls=CommandGroup)
@@ -35,9 +31,10 @@ def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
     the namespace, because that node encrypts the resource requests again.
     """
     from veil.client.kinds import WORKLOADS
+    from veil.client.rollouts import restart_change
 
     where = connection.namespace(namespace)
-    change = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: _now()}}}}}
+    change = restart_change()
     with connection.client() as client:
         for name in _workloads(words):
             client.patch(WORKLOADS, name, change, where)
@@ -106,21 +103,14 @@ def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
 def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, namespace: str) -> None:
     """Go back to the template and placement rules of an earlier revision. The number of replicas stays."""
     from veil.client.kinds import WORKLOADS
-    from veil.errors import NotFound
-    from veil.manifest.kubernetes.wishes import with_pod_notes
+    from veil.client.rollouts import rolled_back
 
     where = connection.namespace(namespace)
     with connection.client() as client:
         for name in _workloads(words):
             known = _revisions(client, name, where)
-            wanted = to_revision or max([*known][:-1], default=0)
-            if wanted not in known:
-                has = ", ".join(map(str, known))
-                what = f"revision {to_revision}" if to_revision else "revision before the present one"
-                raise NotFound(f"{name} has no {what}", hint=f"it has {has}")
-            live = client.get(WORKLOADS, name, where)
-            spec = {**live["spec"], **known[wanted]["spec"]}
-            client.update(WORKLOADS, as_known_to(client, with_pod_notes({**live, "spec": spec}, known[wanted])))
+            wanted, workload = rolled_back(client.get(WORKLOADS, name, where), known, to_revision)
+            client.update(WORKLOADS, as_known_to(client, workload))
             click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {wanted}")
 
 
@@ -137,30 +127,11 @@ def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: s
 
 
 def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
-    """Returns the templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
-    from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, WORKLOADS
-    from veil.errors import NotFound
-    from veil.manifest.kubernetes import controller_revisions
-    from veil.manifest.kubernetes.deployments import workload_of
+    from veil.client.kinds import WORKLOADS
+    from veil.client.rollouts import revision_kinds, revisions_in
 
     live = client.get(WORKLOADS, name, namespace)
-    uid = live["metadata"]["uid"]
-    found: dict[int, Obj] = {}
-    if controller_revisions.holds(live):
-        listed = client.list(CONTROLLERREVISIONS, namespace)["items"]
-        mine = [item for item in listed if item["metadata"]["ownerReferences"][0]["uid"] == uid]
-        found = {item["revision"]: controller_revisions.workload_of(item) for item in mine}
-    for item in client.list(REPLICASETS, namespace)["items"]:
-        if item["metadata"]["ownerReferences"][0]["uid"] == uid:
-            written = {"metadata": {**item["metadata"], "name": name}, "spec": {"template": item["spec"]["template"]}}
-            found[item["status"]["veilRevision"]] = workload_of(written)
-    if not found:
-        raise NotFound(f"this node has no revisions of {name}", hint="ask a home node of its namespace")
-    return dict(sorted(found.items()))
-
-
-def _now() -> str:
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return revisions_in(live, {kind: client.list(kind, namespace)["items"] for kind in revision_kinds(live)})
 
 
 def _workloads(words: tuple[str, ...]) -> list[str]:

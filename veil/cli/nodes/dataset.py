@@ -40,12 +40,11 @@ def dataset() -> None:
 def list_(name: str | None, output: str | None, directory: Path) -> None:
     """Show the datasets of the node in --dir, or the dataset NAME: rules, approvals, and what the node has refused."""
     from veil.config import load_settings
-    from veil.datasets.listing import listed, listing_lines
-    from veil.datasets.site import bypass
+    from veil.datasets.listing import listing_lines
+    from veil.node.overview.datasets import site_listing
 
     with _files(directory) as files:
-        settings, shown = load_settings(directory), [_terms(files, name)] if name else files.read().values()
-        found = [listed(one, files.waiting.of(one.dataset.name), _problem(one) or bypass(settings, one.dataset)) for one in shown]
+        found = site_listing(files, load_settings(directory), name)
     if output:
         click.echo(dump({"datasets": found}, output))
     elif found:
@@ -76,7 +75,7 @@ def approve(
     if [image, request, owner].count(None) != 2:
         raise ConfigInvalid("name one of IMAGE, --request and --owner", hint="`veil dataset list` shows what waits")
     with _files(directory) as files:
-        terms = _terms(files, name)
+        terms = files.terms_of(name)
         program = DatasetProgram(image="") if owner is not None else _program(files, name, image, request)
         account = _account(files, terms, owner) if owner is not None else ""
         approval = Approval(dataset=name, program=program, owner=account, by=_user(), at_s=time.time())
@@ -130,7 +129,7 @@ def record(name: str | None, output: str, directory: Path) -> None:
     with _files(directory) as files:
         entries = [one for one in files.record.entries() if name is None or one.dataset in (name, "")]
         if name is not None and not any(one.dataset for one in entries):
-            _terms(files, name)
+            files.terms_of(name)
     if output == "json":
         click.echo(dump({"events": [entry_fields(one) for one in entries]}, output))
     else:
@@ -150,22 +149,6 @@ def _files(directory: Path) -> Iterator["DatasetFiles"]:
         ) from error
 
 
-def _terms(files: "DatasetFiles", name: str) -> "DatasetTerms":
-    if (terms := files.read().get(name)) is None:
-        raise NotFound(f"this node has no dataset {name}", hint=f"name it in {files.rules}")
-    return terms
-
-
-def _problem(terms: "DatasetTerms") -> str:
-    from veil.agent.volumes.dataset_mounts import check_folder
-
-    try:
-        check_folder(terms.dataset)
-    except NotFound as error:
-        return error.message
-    return ""
-
-
 def _program(files: "DatasetFiles", name: str, image: str | None, request: str | None) -> "DatasetProgram":
     from veil.datasets.programs import DatasetProgram
 
@@ -175,12 +158,7 @@ def _program(files: "DatasetFiles", name: str, image: str | None, request: str |
                 f"{image} names no digest, and a tag can be moved", hint="`veil dataset list` shows the digests of what waits"
             )
         return DatasetProgram(image=image, digests=(found[1],))
-    program = next((one.program for one in files.waiting.of(name) if one.program.id == request), None)
-    if program is None:
-        raise NotFound(f"no request {request} waits for dataset {name}", hint="`veil dataset list` shows the ids")
-    if not program.digest:
-        raise ConfigInvalid("the request names no digest, and a tag can be moved", hint="ask the owner to write IMAGE@sha256:…")
-    return program
+    return files.requested(name, request or "")
 
 
 def _account(files: "DatasetFiles", terms: "DatasetTerms", owner: str) -> str:

@@ -9,9 +9,10 @@ export const SILENT = BY_COMMAND ? "the console does not answer: does `veil ui` 
 
 /** An answer that is no success; `status` is 401 when the session is over. */
 export class Refused extends Error {
-  constructor(status, message) {
+  constructor(status, message, reason = "") {
     super(message);
     this.status = status;
+    this.reason = reason;
   }
 }
 
@@ -23,7 +24,7 @@ export const ask = async (path, { method = "GET", body, type = "application/json
   });
   const text = await answer.text();
   const read = answer.headers.get("Content-Type")?.startsWith("application/json") ? JSON.parse(text) : text;
-  if (!answer.ok) throw new Refused(answer.status, read.message ?? answer.statusText);
+  if (!answer.ok) throw new Refused(answer.status, read.message ?? answer.statusText, read.reason);
   return read;
 };
 

@@ -2,53 +2,79 @@
 import htm from "./vendor/htm.js";
 import { useEffect, useState } from "./vendor/hooks.js";
 import { createElement, render } from "./vendor/preact.js";
-import { nothing, take } from "./changes.js";
+import { joined, nothing, take } from "./changes.js";
 import { follow } from "./live.js";
 import { ask } from "./session.js";
-import { markOf } from "./words.js";
+import { markOf, stateWords } from "./words.js";
 
 export const html = htm.bind(createElement);
 export { render };
-export { useEffect, useMemo, useRef, useState } from "./vendor/hooks.js";
+export { useEffect, useLayoutEffect, useMemo, useRef, useState } from "./vendor/hooks.js";
 
 /** Changes that come within this time are shown together. */
 const TOGETHER_MS = 100;
 
-/** What is at `path`, as it changes: `{objects, list, whole, away, since}`. */
-export const useObjects = (path) => {
+export const API = "/apis/veil.dev/v1alpha1";
+
+/** What is at one path or several, as it changes: `{objects, list, whole, away, since}`. Without any it is not whole yet. */
+export const useObjects = (paths) => {
   const [seen, setSeen] = useState(() => ({ ...nothing(), list: [] }));
   useEffect(() => {
-    const state = nothing();
+    if (!paths) return;
+    const all = [paths].flat(), states = all.map(nothing);
     let due = 0, frame = 0, shown = -TOGETHER_MS;
-    const show = () => ((due = 0), (shown = performance.now()), setSeen({ ...state, list: [...state.objects.values()] }));
-    const end = follow(path, (lines) => {
-      for (const line of lines) take(state, line);
+    const show = () => ((due = 0), (shown = performance.now()), setSeen(joined(states)));
+    const ends = all.map((path, index) => follow(path, (lines) => {
+      for (const line of lines) take(states[index], line);
       due ||= setTimeout(() => (frame = requestAnimationFrame(show)), shown + TOGETHER_MS - performance.now());
-    });
-    return () => (clearTimeout(due), cancelAnimationFrame(frame), end());
-  }, [path]);
+    }));
+    if (!all.length) show();
+    return () => (clearTimeout(due), cancelAnimationFrame(frame), ends.forEach((end) => end()));
+  }, [JSON.stringify(paths)]);
   return seen;
 };
 
-/** The items of a list that cannot be watched, asked for now and then; none where the node does not serve it, or without a path. */
-export const usePolled = (path, pauseMs = 5000) => {
-  const [items, setItems] = useState([]);
+/**
+ * What cannot be watched, asked for now and then: `{answer, problem, unserved, again}`. The last answer stays while there is a
+ * problem. A path that the node refuses or lacks is `unserved`, and is asked for again only by `again`.
+ */
+export const useAnswer = (path, pauseMs = 5000) => {
+  const [seen, setSeen] = useState({}), [turn, setTurn] = useState(0);
   useEffect(() => {
-    let timer = 0, over = !path;
+    let timer = 0, over = false;
     const look = async () => {
-      const found = await ask(path).catch(({ status }) => ({ unserved: status >= 400 && status < 500 }));
-      if (over || found.unserved) return;
-      if (found.items) setItems(found.items);
-      timer = setTimeout(look, pauseMs);
+      const found = await ask(path).then((answer) => ({ answer }), ({ status, message }) => ({ problem: message, unserved: status === 403 || status === 404 }));
+      if (over) return;
+      setSeen(({ answer }) => (found.unserved ? found : { answer, ...found }));
+      if (!found.unserved) timer = setTimeout(look, pauseMs);
     };
-    if (path) look();
+    path ? look() : setSeen({});
     return () => ((over = true), clearTimeout(timer));
-  }, [path]);
-  return items;
+  }, [path, turn]);
+  return { ...seen, again: () => setTurn((before) => before + 1) };
 };
 
+const NO_ITEMS = [];
+
+/** The items of such an answer. */
+export const usePolled = (path, pauseMs) => useAnswer(path, pauseMs).answer?.items ?? NO_ITEMS;
+
 /** A state in its colour, with a sign for those who do not see it. */
-export const Mark = ({ state }) => html`<span class=${markOf(state)}>${state}</span>`;
+export const Mark = ({ state }) => html`<span class=${markOf(state)}>${stateWords(state)}</span>`;
+
+/** A sentence of the node, with its commands set as code. */
+export const Sentence = ({ text = "" }) => text.split("`").map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
+
+export const Problem = ({ text }) => text && html`<p role="alert" class="bad"><${Sentence} text=${text} /></p>`;
+
+/** A short table whose cells wrap. A phone shows each row as a card. `columns`: what gives a row's cell, by title. */
+export const List = ({ label, columns, rows, keyOf = (_, index) => index, empty }) => rows.length
+  ? html`<table class="list" aria-label=${label}><thead><tr>${Object.keys(columns).map((title) => html`<th>${title}</th>`)}</tr></thead>
+      <tbody>${rows.map((row, index) => html`<tr key=${keyOf(row, index)}>${Object.entries(columns).map(([title, cell]) => html`<td data-title=${title}><div>${cell(row)}</div></td>`)}</tr>`)}</tbody></table>`
+  : empty && html`<p class="note">${empty}</p>`;
+
+/** A link to a screen. In a row it is opened in place of the row. */
+export const Go = ({ to, children }) => html`<a href=${`#${to.map(encodeURIComponent).join("/")}`} onClick=${(event) => event.stopPropagation()}>${children}</a>`;
 
 /** The command that shows the same. */
 export const Command = ({ children }) => html`<p class="command">In a terminal: <code>${children}</code></p>`;
@@ -58,9 +84,6 @@ export const Away = ({ of }) =>
   of.away
     ? html`<p role="alert" class="away">${of.whole ? `What is shown is as it was at ${of.since.toLocaleTimeString()}: ` : ""}${of.away}</p>`
     : !of.whole && html`<p role="status" class="note">Reading…</p>`;
-
-/** What may be wider than the screen, and is moved by the keyboard too. */
-export const Wide = ({ label, children }) => html`<div class="wide" role="region" aria-label=${label} tabindex="0">${children}</div>`;
 
 export const Facts = ({ facts }) =>
   html`<dl class="facts">${Object.entries(facts).filter(([, value]) => value !== "" && value != null).map(([name, value]) => html`<div key=${name}><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>`;

@@ -5,6 +5,43 @@ const OVER = new Set(["Retired", "Later", "left"]);
 
 export const markOf = (state) => (GOOD.has(state) ? "good" : BAD.has(state) ? "bad" : OVER.has(state) ? "over" : "wait");
 
+const STATES = { True: "Yes", False: "No", alive: "Answers", suspect: "Slow to answer", dead: "Does not answer", left: "Has left", Cordoned: "Accepts no new work", Normal: "Note" };
+export const stateWords = (state) => STATES[state] ?? state;
+
+const REASONS = {
+  OOMKilled: "Out of memory", CrashLoopBackOff: "Keeps crashing", BackoffLimitExceeded: "Failed too often", NoNodeFits: "No node has room", Withheld: "Not shown to this node",
+  Appending: "Being recorded", FheUnavailable: "A key holder cannot compute", QuorumMissing: "Too few key holders answer", DataStays: "Waits for its data's node",
+  TransactionMined: "Written to the chain", EpochPublished: "New keys", EpochComplete: "Complete", NoNextEpoch: "None are planned", AllMembers: "All are still members",
+  SwimAlive: "Answers", SwimDown: "Does not answer", SwimSuspect: "Slow to answer", InClass: "Works", ByPeers: "Others reach it", RenewalOff: "Off", RenewalNotDue: "Not due yet",
+  ChainSynced: "Follows the chain", Funded: "Has ether", MeshJoined: "Sees other members", Dialled: "Open to other members", KeysReady: "Keys", NextKeysReady: "Next keys",
+  FheReady: "Computes on encrypted figures", BudgetLeft: "Decisions left", KeysRenewed: "Automatic renewal", JournalWritable: "Can write to its disk", Eligible: "Accepts new work",
+  RuntimeReady: "Can run containers", PidsFree: "Can start processes", GpusReady: "GPUs", Isolated: "Keeps tenants apart",
+};
+
+/** A reason or a condition's type as words. */
+export const plain = (name = "") => REASONS[name] ?? name.replace(/(?<=[a-z])[A-Z](?=[a-z])/g, (letter) => ` ${letter.toLowerCase()}`);
+
+/** What a condition says: its message, unless that only names the protocol's state. */
+export const saying = ({ reason, message }) => (message && !message.startsWith("SWIM") ? message : plain(reason));
+
+/** An event's message without the position in the placement log, which Rounds has. */
+export const eventWords = ({ reason, message }) => (reason === "Placed" ? message.replace(/: shard \d+, .*/, "") : message);
+
+export const counted = (number, what) => `${number.toLocaleString("en")} ${what}${number === 1 ? "" : "s"}`;
+export const capital = (text = "") => text.charAt(0).toUpperCase() + text.slice(1);
+export const moment = (timestamp) => new Date(timestamp).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+
+/** Text with escapes for the characters that are invisible, or that reorder others. */
+export const visibly = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
+
+export const size = (bytes) => {
+  const step = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${Number((bytes / 1024 ** step).toFixed(1))} ${["bytes", "KiB", "MiB", "GiB", "TiB"][step]}`;
+};
+
+/** The organisation that an address stands for, by the overview. */
+export const whose = (overview, address = "") => overview?.accounts[address.toLowerCase()] ?? short(address);
+
 export const conditionOf = (object, type) => object.status?.conditions?.find((one) => one.type === type) ?? {};
 
 /** How a workload fares: `{state, reason, message}`, the last two only where it is not well. */
@@ -17,6 +54,9 @@ export const fares = (workload) => {
   if (is("Placed", "False")) return why("Waiting", "Placed");
   return is("Available", "False") ? why("Starting", "Available") : why("Unknown", "Available");
 };
+
+export const readiness = ({ spec, status }) =>
+  status?.succeeded !== undefined ? `${status.succeeded}/${spec.replicas ?? 1} ended` : `${status?.readyReplicas ?? "?"}/${spec.replicas ?? 1}`;
 
 /** As `veil get` has it: seconds, then minutes, hours, days. */
 export const age = (timestamp, now = Date.now()) => {
@@ -61,6 +101,12 @@ const inMi = (ki) => `${Math.round(ki / 1024)}Mi`;
 /** What instances use, by name, of PodMetrics in millicores and KiB. Their disk is not known at once. */
 export const used = (metrics) =>
   new Map(metrics.map(({ metadata, containers, usage }) => [metadata.name, { cpu: `${sum(containers, "cpu")}m`, memory: inMi(sum(containers, "memory")), disk: usage ? inMi(parseInt(usage.storage, 10)) : "" }]));
+
+/** What all of these instances use together: cores and bytes. */
+export const usedTogether = (metrics) => {
+  const containers = metrics.flatMap((one) => one.containers);
+  return { cpu: sum(containers, "cpu") / 1000, memory: sum(containers, "memory") * 1024 };
+};
 
 /** Images as people tell them apart: of a digest the first digits are enough. */
 export const shortImage = (image) => image.replace(/(sha256:[0-9a-f]{8})[0-9a-f]+/, "$1…");

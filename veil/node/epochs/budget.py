@@ -7,7 +7,7 @@ from veil.node.conditions.health import ConditionVerdict
 from veil.placement.ports import EpochParts
 from veil.placement.promises import DecisionLimit, nearest_limit
 from veil.store.journal.rounds import Rounds
-from veil.types import Clock, Epoch
+from veil.types import Clock, Epoch, Obj
 from veil.wire.nodes import KeyEpoch
 from veil.wire.policy import DAY_S, ClusterPolicy
 
@@ -61,6 +61,14 @@ class DecryptionBudget:
             return ConditionVerdict(False, "NearlySpent", f"{limit.used} of {allows} are used: {lasts}")
         counts = parts.decryptor is not None
         return ConditionVerdict(True, "Enough", f"{100 * limit.left // limit.allowed} % of the {allows} are left" * counts)
+
+    def outlook(self) -> Obj | None:
+        """Returns the decisions that are left, and their days at the recent pace. Only a holder of a share counts them."""
+        if (parts := self._parts()) is None or parts.decryptor is None:
+            return None
+        limit = limit_by(self._rounds, parts.key_epoch, self._policy(), padded=parts.encryptor.pads_demands)
+        recent = min(self._recently(Epoch(parts.key_epoch.epoch)), limit.used)
+        return {"left": limit.left, "allowed": limit.allowed, "days": limit.left * PACE_DAYS // recent if recent else None}
 
     def _recently(self, epoch: Epoch) -> int:
         """Returns how many decisions of ``epoch`` fell into the last PACE_DAYS."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.invitations.capability import InvitationsCapability
+from veil.node.overview.capability import OverviewCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import make_cluster_state
@@ -31,6 +32,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     PoolsCapability,
     RenewalCapability,
     InvitationsCapability,
+    OverviewCapability,
 )
 
 

@@ -1,36 +1,43 @@
-import { conditionOf, ownNode } from "../words.js";
-import { Away, Command, Facts, html, Mark, useObjects } from "../ui.js";
+import { useAll } from "../rights.js";
+import { API, Away, Command, Facts, html, Sentence, useAnswer } from "../ui.js";
+import { conditionOf, counted, markOf, ownNode, plain, saying } from "../words.js";
 
-const API = "/apis/veil.dev/v1alpha1";
-const MEANS = { Active: "rounds use it", Next: "prepared, and used once the one before is retired", Later: "comes after the next one" };
+const TITLES = { Active: "Keys in use", Next: "Next keys", Later: "Later keys" };
+const RENEWAL = { RenewalOff: "Automatic renewal is off: `veil key renewal on`.", RenewalNotDue: "They renew themselves.", RenewalUnderWay: "They are being renewed." };
 
-// The node computes these for the epoch that it works with.
-const promised = (used) => ({
-  "Organisations that can read everything together": String(used.organisationsToDecrypt),
-  "Decisions that it allows": used.decisionsAllowed.toLocaleString("en"),
-});
+const lasting = ({ left, days }) => (!left ? "Used up" : days === null ? counted(left, "more decision") : days > 365 ? "Over a year" : days ? `About ${counted(days, "day")}` : "Less than a day");
 
-const Epoch = ({ epoch: { spec, status }, names, used }) => html`<section class="card"><h2>Epoch ${spec.epoch}: <${Mark} state=${status.phase} /></h2><p class="note">${MEANS[status.phase]}</p>
+/** By the limit that is reached first. */
+export const KeysLast = ({ of: { keys, decisions }, nodes }) => {
+  if (!keys) return html`<p class="figure">No keys yet</p><p class="note">Nothing is placed before a key ceremony.</p>`;
+  const renewal = html`<${Sentence} text=${RENEWAL[conditionOf(ownNode(nodes) ?? {}, "KeysRenewed").reason]} />`;
+  if (!decisions) return html`<p class="figure">Not counted here</p><p class="note">Only key holders count the decisions. ${renewal}</p>`;
+  return html`<p class="figure">${lasting(decisions)}</p>
+    <p class="note">${decisions.days !== null && "At last week's pace. "}${decisions.left.toLocaleString("en")} of ${counted(decisions.allowed, "placement decision")} are left. ${renewal}</p>`;
+};
+
+const Epoch = ({ epoch: { spec, status }, named, used }) => html`<section class="card"><h2>${TITLES[status.phase]} <span class="note">(epoch ${spec.epoch})</span></h2>
   ${spec.committee ? html`<${Facts} facts=${{
-    Committee: spec.committee.map((peer) => names.get(peer) ?? peer).join(", "),
+    "Held by": named(spec.committee),
+    "Made by": spec.dealers ? `${named(spec.dealers)} together` : spec.madeBy && "one machine, which had the whole key",
     "A decision is decrypted by": spec.mode === "designated" ? "one node that has the whole key" : `${spec.threshold} of ${spec.committee.length} together`,
-    ...(used?.epoch === spec.epoch && used.decisionsAllowed ? promised(used) : {}), Parameters: spec.parameters,
-    Circuits: spec.circuits.map(({ name }) => name).join(", "),
+    "Organisations that can read everything together": used?.epoch === spec.epoch ? used.organisationsToDecrypt : null,
+    Strength: spec.parameters === "flooded" ? "for production" : "only for trying Veil",
   }} />` : html`<p class="note">This node does not have the epoch's public keys.</p>`}</section>`;
 
-const OWN = [["KeysReady", "Its keys"], ["KeyHolders", "Key holders"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"], ["KeysRenewed", "Renewal"]];
+const OWN = ["KeysReady", "KeyHolders", "NextKeysReady", "BudgetLeft", "KeysRenewed"];
 
 export const Keys = () => {
-  const epochs = useObjects(`${API}/keyepochs`), nodes = useObjects(`${API}/nodes`), own = ownNode(nodes.list);
-  const names = new Map(nodes.list.map(({ metadata, status }) => [status.peerID, metadata.name]));
+  const epochs = useAll("keyepochs"), nodes = useAll("nodes"), own = ownNode(nodes.list), cluster = useAnswer(`${API}/overview`).answer;
+  const named = (peers) => peers.map((peer) => nodes.list.find(({ status }) => status.peerID === peer)?.metadata.name ?? peer).join(", ");
   const order = epochs.list.toSorted((one, other) => one.spec.epoch - other.spec.epoch);
   const retired = order.filter(({ status }) => status.phase === "Retired").map(({ spec }) => spec.epoch);
-  const known = OWN.map(([type, what]) => [what, own && conditionOf(own, type)]).filter(([, one]) => one?.status);
+  const known = OWN.map((type) => conditionOf(own ?? {}, type)).filter(({ status }) => status);
   return html`<h1>Keys</h1><${Away} of=${epochs} />
-    ${epochs.whole && !order.length && html`<p>There is no key epoch: nothing can be placed before a key ceremony (<code>veil key ceremony</code>).</p>`}
-    ${order.filter(({ status }) => status.phase !== "Retired").map((epoch) => html`<${Epoch} key=${epoch.spec.epoch} epoch=${epoch} names=${names} used=${own?.status.keyEpoch} />`)}
-    ${known.length > 0 && html`<section class="card"><h2>On ${own.metadata.name}, which this page asks</h2>
-      <${Facts} facts=${Object.fromEntries(known.map(([what, one]) => [what, html`<${Mark} state=${one.status} /> ${one.reason} ${one.message}`]))} /></section>`}
+    ${cluster && html`<section class="card"><h2>How long they last</h2><${KeysLast} of=${cluster} nodes=${nodes.list} /></section>`}
+    ${order.filter(({ status }) => status.phase !== "Retired").map((epoch) => html`<${Epoch} key=${epoch.spec.epoch} epoch=${epoch} named=${named} used=${own?.status.keyEpoch} />`)}
+    ${known.length > 0 && html`<section class="card"><h2>On this node, ${own.metadata.name}</h2>
+      <${Facts} facts=${Object.fromEntries(known.map((one) => [plain(one.type), html`<span class=${markOf(one.status)}><${Sentence} text=${saying(one)} /></span>`]))} /></section>`}
     ${retired.length > 0 && html`<p class="note">Retired: epoch ${retired.join(", ")}</p>`}
-    <${Command}>veil get keyepochs<//>`;
+    <${Command}>veil get keyepochs; veil why keys<//>`;
 };

@@ -1,8 +1,7 @@
 import { addText, endText, forget, noLines } from "../lines.js";
 import { follow } from "../live.js";
-import { Command, html, useEffect, useObjects, useRef, useState } from "../ui.js";
+import { API, Command, html, useEffect, useObjects, useRef, useState } from "../ui.js";
 
-const API = "/apis/veil.dev/v1alpha1";
 const TAIL = 500, NEAR_PX = 40;
 
 /** The logs of `names`, each with what is to be said of it: `[log, said]`. */

@@ -1,9 +1,9 @@
+import { useAll, useRights } from "../rights.js";
 import { ask } from "../session.js";
 import { checksOf, PARTIES, sealsMarks, withInstances } from "../steps.js";
 import { Table, useFilter } from "../table.js";
-import { Away, Command, Facts, html, useEffect, useMemo, useObjects, usePolled, useState, Wide } from "../ui.js";
+import { API, Away, Command, Facts, html, List, useEffect, useMemo, usePolled, useState } from "../ui.js";
 
-const API = "/apis/veil.dev/v1alpha1";
 const SIGNS = { ok: "✓", lie: "✗ a lie:", missing: "missing:", skipped: "skipped:" };
 
 const ofWhat = ({ instance }) => (instance ? `${instance.metadata.namespace}/${instance.metadata.name}` : "hidden");
@@ -24,10 +24,13 @@ const verdict = ({ verdict, checks, reevaluated, liars }) => {
   return `${checks.length} checks agree${reevaluated ? ", evaluated again here" : ""}`;
 };
 
-const Steps = ({ audit, noted, epoch }) => html`<${Wide} label="Steps"><table class="steps"><thead><tr><th>Step</th>${PARTIES.map((name) => html`<th key=${name}>${name}</th>`)}<th>Checked</th></tr></thead>
-  <tbody>${checksOf(audit, noted, sealsMarks(epoch)).map(({ name, after, saw, checks }) => html`<tr key=${name}><th scope="row">${name}${after !== undefined && html`<br /><span class="note">${(after / 1000).toFixed(1)} s</span>`}</th>
-    ${saw.map((one, party) => html`<td key=${party}>${one ? html`<span class=${one.as}>${one.what}</span>` : html`<span class="note">–</span>`}</td>`)}
-    <td>${checks.map(({ check, state, message, liars }) => html`<div key=${check}>${SIGNS[state]} ${message} ${liars.map(named).join(", ")}</div>`)}</td></tr>`)}</tbody></table><//>
+const STEPS = {
+  Step: ({ name, after }) => html`<strong>${name}</strong> ${after !== undefined && html`<div class="note">${(after / 1000).toFixed(1)} s</div>`}`,
+  ...Object.fromEntries(PARTIES.map((title, party) => [title, ({ saw }) => html`<span class=${saw[party]?.as ?? "note"}>${saw[party]?.what ?? "–"}</span>`])),
+  Checked: ({ checks }) => checks.map(({ check, state, message, liars }) => html`<div key=${check}>${SIGNS[state]} ${message} ${liars.map(named).join(", ")}</div>`),
+};
+
+const Steps = ({ audit, noted, epoch }) => html`<${List} label="Steps" columns=${STEPS} rows=${checksOf(audit, noted, sealsMarks(epoch))} />
   <p class="note">◉ in clear, ▒ encrypted or hashed, – nothing. The round compares free capacity and demand without decrypting them.</p>`;
 
 const Round = ({ name }) => {
@@ -38,7 +41,7 @@ const Round = ({ name }) => {
   }, [name]);
   const [namespace, workload] = audit?.workload?.split("/") ?? [];
   const rounds = usePolled(workload && `${API}/namespaces/${namespace}/workloads/${workload}/rounds`, 60_000);
-  const epoch = useObjects(`${API}/keyepochs`).list.find(({ spec }) => spec.epoch === audit?.epoch);
+  const epoch = useAll("keyepochs").list.find(({ spec }) => spec.epoch === audit?.epoch);
   const noted = rounds.find(({ round }) => round === audit.round);
   return html`<h1>${audit?.round ? `Round ${audit.round.slice(0, 8)} placed ${audit.workload}` : `Placement ${name}`}</h1>
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}${!audit && !problem && html`<p role="status">Checking the placement, and evaluating it again…</p>`}
@@ -51,13 +54,14 @@ const Round = ({ name }) => {
 };
 
 export const Rounds = ({ rest: [name], go }) => {
-  const placements = useObjects(`${API}/placements`), instances = useObjects(`${API}/instances`), [all, setAll] = useState(false);
+  const placements = useAll("placements"), instances = useAll("instances"), [all, setAll] = useState(false);
+  const may = useRights({ audit: "get placements/audit" });
   const rows = useMemo(() => withInstances(placements.list, instances.list), [placements, instances]);
   const [filter, found] = useFilter(all ? rows : rows.filter(({ instance }) => instance), "placements", (one) => `${ofWhat(one)} ${one.instance?.status.node} ${one.metadata.name}`);
   if (name) return html`<${Round} name=${name} />`;
   return html`<h1>Rounds</h1><${Away} of=${placements} />
     <p>Each placement was decided on encrypted figures, or took over a place that was. Open one to see who saw what, and to have it checked. A workload's page also has its rounds that placed nothing.</p>
     <div class="bar">${filter}<label><input type="checkbox" checked=${all} onChange=${(event) => setAll(event.target.checked)} /> include other namespaces' placements (hashes only)</label></div>
-    <${Table} label="Rounds" columns=${COLUMNS} rows=${found} open=${({ metadata }) => go("rounds", metadata.name)} empty=${placements.whole && "none of this node's namespaces"} />
+    <${Table} label="Rounds" columns=${COLUMNS} rows=${found} open=${may.audit === false ? null : ({ metadata }) => go("rounds", metadata.name)} empty=${placements.whole && "none of this node's namespaces"} />
     <${Command}>veil get placements<//>`;
 };

@@ -1,0 +1,29 @@
+"""These ports give the API the cluster at a glance, and the approvals that wait for the node's operator."""
+
+from typing import Protocol
+
+from veil.types import Obj
+
+
+class OverviewSource(Protocol):
+    """Reports on the cluster, and votes for joiners."""
+
+    async def report(self) -> Obj:
+        """Returns what readers of the chain know, and in ``decisions`` what this node has counted."""
+        ...
+
+    async def approve(self, name: str, words: str) -> Obj:
+        """Votes for the joiner whose request has these six words. Raises Forbidden, InvalidInput, NotFound, Unavailable."""
+        ...
+
+
+class DatasetSource(Protocol):
+    """Works on the node's datasets. Each method blocks, and raises ConfigInvalid or StorageUnavailable for a damaged file."""
+
+    def listed(self) -> Obj:
+        """Returns the datasets as ``items``."""
+        ...
+
+    def approve(self, name: str, request: str, *, by: str, note: str) -> Obj:
+        """Approves the program that waits under the id ``request``. Raises Forbidden, NotFound."""
+        ...

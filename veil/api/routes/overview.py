@@ -1,0 +1,64 @@
+"""These routes show the cluster at a glance, and accept approvals of joiners and of programs for datasets."""
+
+import asyncio
+
+from aiohttp import web
+
+from veil.api.access.guests import Guest
+from veil.api.routes.backend import Backend
+from veil.api.routes.replies import reply
+from veil.api.routes.requests import object_in
+from veil.client.kinds import NODES
+from veil.errors import InvalidInput
+
+TEXT_MAX = 500
+"""The most characters of one field of an approval."""
+
+
+class OverviewRoutes:
+    """Answers people and tools."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._caller = backend.caller
+        self._sources = backend.sources
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Adds the routes whose source is there."""
+        if self._sources.overview is not None and not self._caller.controllers:
+            router.add_get(f"{NODES.prefix}/overview", self._report)
+            router.add_post(f"{NODES.prefix}/invitations/{{name}}/approval", self._approve_joiner)
+        if self._sources.datasets is not None and not self._caller.controllers:
+            router.add_get(f"{NODES.prefix}/datasets", self._list_datasets)
+            router.add_post(f"{NODES.prefix}/datasets/{{name}}/approval", self._approve_program)
+
+    async def _report(self, request: web.Request) -> web.Response:
+        assert self._sources.overview is not None
+        withheld = {"decisions": None, "approvesHere": False} if isinstance(self._caller, Guest) else {}
+        namespaces = sorted(one["metadata"]["name"] for one in self._sources.store.list("Namespace"))
+        return reply({**await self._sources.overview.report(), "namespaces": namespaces, **withheld})
+
+    async def _approve_joiner(self, request: web.Request) -> web.Response:
+        assert self._sources.overview is not None
+        (words,) = await _texts(request, "words")
+        return reply(await self._sources.overview.approve(request.match_info["name"], words))
+
+    async def _list_datasets(self, request: web.Request) -> web.Response:
+        assert self._sources.datasets is not None
+        return reply(await asyncio.to_thread(self._sources.datasets.listed))
+
+    async def _approve_program(self, request: web.Request) -> web.Response:
+        assert self._sources.datasets is not None
+        (program, note), name = await _texts(request, "request", "note"), request.match_info["name"]
+        return reply(await asyncio.to_thread(self._sources.datasets.approve, name, program, by=self._caller.username, note=note))
+
+
+async def _texts(request: web.Request, *names: str) -> list[str]:
+    """Returns these fields of an approval. Raises InvalidInput."""
+    if "dryRun" in request.query:
+        raise InvalidInput("dryRun: approvals have no dry run")
+    for name, value in (body := await object_in(request)).items():
+        if name not in names:
+            raise InvalidInput(f"an approval has only {' and '.join(names)}")
+        if not isinstance(value, str) or len(value) > TEXT_MAX:
+            raise InvalidInput(f"{name}: must be a text of at most TEXT_MAX={TEXT_MAX} characters")
+    return [body.get(name, "") for name in names]

@@ -1,0 +1,48 @@
+/** The first screen: whether all is well, and who has to act. */
+import { useAll, useRights } from "../rights.js";
+import { isKnown, ofClaims, ofCluster, ofDatasets, ofNodes, ofUnready, ofWorkloads } from "../troubles.js";
+import { API, Command, Go, html, Problem, Sentence, useAnswer, useState } from "../ui.js";
+import { capital, counted, fares } from "../words.js";
+import { Joiner } from "./joiner.js";
+import { KeysLast } from "./keys.js";
+
+const SHOWN_MAX = 12;
+
+const Trouble = ({ who, what, detail, todo, to }) => html`<li><span class="who">${who}</span><div>
+  <strong>${to ? html`<${Go} to=${to}><${Sentence} text=${what} /><//>` : html`<${Sentence} text=${capital(what)} />`}</strong>
+  ${(detail || todo) && html`<p class="note"><${Sentence} text=${[detail, todo].filter(Boolean).map((one) => capital(one).replace(/\.?$/, ".")).join(" ")} /></p>`}</div></li>`;
+
+const Tile = ({ title, children }) => html`<section class="card" aria-label=${title}><h2>${title}</h2>${children}</section>`;
+
+const Survives = ({ of: { spareMachines, survives, advice } }) => html`<${Tile} title="The cluster survives">
+  <p class="figure">${spareMachines ? `${counted(spareMachines, "lost machine")}` : "No lost machine yet"}</p>
+  ${[...(spareMachines ? ["changes and placements go on meanwhile"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
+
+export const Overview = ({ words }) => {
+  const watched = ["nodes", "workloads", "persistentvolumeclaims", "gitsources", "ingresses"].map(useAll), [nodes, workloads, claims, sources, sites] = watched.map(({ list }) => list);
+  const may = useRights({ datasets: "list datasets", approve: "create invitations/approval" }), [done, setDone] = useState(""), [most, setMost] = useState(SHOWN_MAX);
+  const overview = useAnswer(`${API}/overview`), datasets = useAnswer(may.datasets && `${API}/datasets`), cluster = overview.answer;
+  const joiners = cluster?.invitations ?? [], troubles = [
+    ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims),
+    ...ofWorkloads(workloads, words), ...ofUnready(sources, "Git source", "sources", words), ...ofUnready(sites, "Site", "", words),
+  ];
+  const count = joiners.length + troubles.length, away = watched.find((one) => one.away)?.away || (!overview.unserved && overview.problem);
+  const isRead = may.known && watched.every(({ whole }) => whole) && [overview, ...(may.datasets ? [datasets] : [])].every(({ answer, problem }) => answer || problem);
+  const [mark, verdict] = away ? ["bad", "The state is not known"] : !isRead ? ["over", "Reading…"] : count ? ["wait", `${counted(count, "thing")} need${count > 1 ? "" : "s"} attention`]
+    : ["good", cluster && !watched.some(({ partly }) => partly) ? "All is well" : "All that you may see is well"];
+  const own = workloads.filter(isKnown), members = nodes.filter(({ status }) => ["Active", "Cordoned"].includes(status.phase));
+  return html`<h1>Overview${cluster?.cluster && html` <span class="note">of ${cluster.cluster}</span>`}</h1>
+    <p role="status" class=${`verdict ${mark}`}>${verdict}</p><${Problem} text=${away} /><p role="status">${done}</p>
+    <div class="tiles">
+      <${Tile} title="Workloads"><p class="figure">${own.length ? `${own.filter((one) => ["Available", "Complete"].includes(fares(one).state)).length} of ${own.length} are ready` : "None yet"}</p>
+        <p class="note">${counted(own.reduce((all, { status }) => all + (status?.readyReplicas ?? 0), 0), "replica")} running</p><//>
+      ${members.length > 0 && html`<${Tile} title="Nodes"><p class="figure">${members.filter(({ status }) => status.mesh === "alive").length} of ${members.length} answer</p>
+        ${cluster && html`<p class="note">${counted(cluster.organisations.length, "organisation")}</p>`}<//>`}
+      ${cluster?.survives.length > 0 && html`<${Survives} of=${cluster} />`}
+      ${cluster && html`<${Tile} title="The keys last"><${KeysLast} of=${cluster} nodes=${nodes} /><//>`}</div>
+    ${count > 0 && html`<h2>Who has to act</h2><ul class="todo" aria-label="Who has to act">
+      ${joiners.map((one) => html`<${Joiner} key=${one.name + one.expires} of=${one} may=${may.approve} isOpen=${cluster.approvesHere} done=${(text) => (setDone(text), overview.again())} />`)}
+      ${troubles.slice(0, most).map((one) => html`<${Trouble} ...${one} />`)}</ul>
+      ${troubles.length > most && html`<button onClick=${() => setMost(Infinity)}>Show ${troubles.length - most} more</button>`}`}
+    <${Command}>veil status; veil doctor<//>`;
+};

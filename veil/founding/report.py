@@ -1,0 +1,83 @@
+"""Builds the report of a cluster part by part, for `veil status` and the console. Each line of ``next`` is "who: what"."""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from veil.chain.organisations.council import Invitation
+from veil.founding.survival import spare_machines, survival, witness_advice
+from veil.members_chain.status import chain_status
+from veil.store.projection import Projection
+from veil.types import Obj
+
+
+def empty_report(cluster: str, founders: int) -> Obj:
+    """``founders`` is how many organisations make the first keys; 0 where an administrator runs the registry."""
+    parts: Obj = {"organisations": [], "witnesses": [], "chain": None, "keys": None, "spareMachines": None}
+    return {"cluster": cluster, "founders": founders, **parts, "survives": [], "next": []}
+
+
+async def add_chain(directory: Path, report: Obj) -> None:
+    """Raises ChainUnavailable."""
+    status = await chain_status(directory)
+    report["chain"] = {
+        "block": status.height,
+        "stopped": status.is_stopped,
+        "needed": status.needed,
+        "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
+    }
+    silent = [one.name for one in status.validators if not one.signs]
+    report["next"] += [f"{name}: its validator does not sign (`veil chain status` on its machine)" for name in silent]
+    if status.is_stopped and silent:
+        report["next"].append("all others, if that machine is lost for good: `veil chain recover`")
+
+
+def add_members(report: Obj, projection: Projection) -> None:
+    nodes = projection.members().values()
+    report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
+    report["organisations"] = [
+        {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
+        for row in projection.organisations()
+        if not row.witness
+    ]
+
+
+def awaited(report: Obj, invitation: Invitation) -> list[str]:
+    """Returns the names of the organisations that can still approve it."""
+    undecided = (one for one in report["organisations"] if one["id"] not in invitation.approvals)
+    return [one["name"] for one in undecided if invitation.needed > 1 or one["id"] == invitation.inviter]
+
+
+def invitation_step(report: Obj, one: Invitation) -> str:
+    """Returns its line of ``next``."""
+    if one.request is None:
+        return f"{one.name}: `veil join`, with the line of its invitation"
+    return f"{', '.join(awaited(report, one))}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)"
+
+
+def add_invitations(report: Obj, projection: Projection, invitations: Sequence[Invitation]) -> None:
+    """The report has its members."""
+    report["next"] += [invitation_step(report, one) for one in invitations]
+    missing = report["founders"] - len(report["organisations"]) - sum(one.kind == "organisation" for one in invitations)
+    if missing > 0 and projection.active_epoch() is None:
+        report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
+
+
+def add_keys(report: Obj, epochs: Iterable[Obj]) -> None:
+    for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]):
+        report["keys"] = {name: spec[name] for name in ("epoch", "threshold", "parameters")} | {"members": len(spec["committee"])}
+
+
+def add_survival(report: Obj) -> None:
+    """The report has its chain and its keys."""
+    keys = report["keys"] or {"members": 0, "threshold": 0}
+    report["spareMachines"] = spare_machines(_validators(report), keys["members"], keys["threshold"])
+    report["survives"] = survival(_validators(report), keys["members"], keys["threshold"])
+
+
+def advice_for(report: Obj) -> list[str]:
+    """Returns what would let the cluster survive more."""
+    return witness_advice(_validators(report))
+
+
+def _validators(report: Obj) -> int | None:
+    return len(report["chain"]["validators"]) if report["chain"] else None

@@ -1,0 +1,111 @@
+"""Serves what `veil status` shows, and casts the vote of `veil approve` with the node's own account."""
+
+import asyncio
+from collections.abc import Callable
+
+from veil.chain.client import RegistryChain
+from veil.chain.organisations.council import Council
+from veil.chain.records import organisation_role, role_address
+from veil.config import NodeSettings
+from veil.errors import Forbidden, Unavailable, Untrusted
+from veil.founding import report as parts
+from veil.founding.answers import members_answers, read_answers
+from veil.founding.approval import GAINS, approve_heard, cluster_at, invitation_fields, requests_of
+from veil.founding.survival import TWO_ORGANISATIONS
+from veil.members_chain.files import ChainFiles
+from veil.node.epochs.consent_files import ConsentFiles
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Clock, Obj
+
+KEPT_S = 4.0
+"""How long one report answers all users. Making it costs calls to the chain."""
+
+CHAIN_WAIT_S = 10.0
+"""After this time the report says that the chain does not answer."""
+
+CHAIN_SILENT = "this node's operator: the chain does not answer (`veil status` on the node's machine says why)"
+"""It leaves the error out, which can name an endpoint with its key."""
+
+
+class ClusterOverview:
+    """Implements :class:`veil.api.overview.OverviewSource`. ``outlook`` returns how long the keys last."""
+
+    def __init__(
+        self,
+        settings: NodeSettings,
+        chain: RegistryChain,
+        projection: Projection,
+        store: ObjectStore,
+        outlook: Callable[[], Obj | None],
+        clock: Clock,
+    ) -> None:
+        self._directory = settings.directory
+        self._is_open = "members" in settings.api_approvals
+        self._chain = chain
+        self._projection = projection
+        self._store = store
+        self._outlook = outlook
+        self._clock = clock
+        self._making = asyncio.Lock()
+        self._kept: tuple[float, Obj] | None = None
+
+    async def report(self) -> Obj:
+        async with self._making:
+            if self._kept is None or not 0 <= self._clock.now_s() - self._kept[0] < KEPT_S:
+                report = await self._make()
+                self._kept = self._clock.now_s(), report
+            return self._kept[1]
+
+    async def approve(self, name: str, words: str) -> Obj:
+        if not self._is_open:
+            hint = "run `veil approve` on its machine, or add members to VEIL_API_APPROVALS there"
+            raise Forbidden("this node approves no joiners through its API", hint=hint)
+        cluster = await cluster_at(self._directory, members_answers(self._directory), self._chain)
+        try:
+            fields = await approve_heard(cluster, await requests_of(cluster.council, name), words)
+        except Untrusted as error:
+            raise Forbidden(error.message, hint=error.hint) from error
+        self._kept = None
+        return fields
+
+    async def _make(self) -> Obj:
+        answers, terms = read_answers(self._directory), ConsentFiles(self._directory).membership()
+        report = parts.empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
+        report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
+        parts.add_members(report, self._projection)
+        parts.add_keys(report, self._store.list("KeyEpoch"))
+        try:
+            async with asyncio.timeout(CHAIN_WAIT_S):
+                if ChainFiles(self._directory).genesis.exists():
+                    await parts.add_chain(self._directory, report)
+                parts.add_survival(report)
+                if (address := self._projection.council()) is not None:
+                    await self._add_invitations(report, Council(self._chain, address))
+        except (Unavailable, TimeoutError):
+            report["next"].append(CHAIN_SILENT)
+        return report | {"advice": parts.advice_for(report) + [TWO_ORGANISATIONS] * (len(report["organisations"]) == 2)}
+
+    async def _add_invitations(self, report: Obj, council: Council) -> None:
+        invitations = await council.invitations()
+        voter = await council.voter_of(self._chain.operator) if invitations else None
+        parts.add_invitations(report, self._projection, invitations)
+        for one in (one for one in invitations if one.request):
+            awaited = parts.awaited(report, one)
+            is_own = any(row["id"] == voter and row["name"] in awaited for row in report["organisations"])
+            more = {"gains": GAINS[one.kind], "awaits": awaited, "awaitsThisNode": is_own}
+            report["invitations"].append(invitation_fields(one) | more)
+            report["next"].remove(parts.invitation_step(report, one))
+
+    def _accounts(self) -> dict[str, str]:
+        """Returns the name of the organisation for each address that stands for one, in small letters."""
+        found: dict[str, str] = {}
+        for row in self._projection.organisations():
+            nodes = sorted(
+                (one for one in self._projection.members().values() if one.organisation == row.id), key=lambda one: one.name
+            )
+            addresses = (row.id, row.key, role_address(organisation_role(row.id)), *(one.operator for one in nodes))
+            found |= dict.fromkeys(
+                map(str.lower, addresses), row.name or (f"the operator of {nodes[0].name}" if nodes else row.id)
+            )
+        return found
