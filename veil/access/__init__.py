@@ -1,2 +1,5 @@
-"""Who may read what: :mod:`veil.access.table` says it, :mod:`veil.access.access` says it of one node or account, now. Who did
-what: :mod:`veil.access.log`."""
+"""Says who may do what, and notes who did what.
+
+Between organisations :mod:`veil.access.table` and :mod:`veil.access.access` decide. Within one, :mod:`veil.access.authorizer`
+does. :mod:`veil.access.log` writes the access log.
+"""

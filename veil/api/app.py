@@ -3,7 +3,7 @@
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from veil.api.access.authentication import as_oneself
+from veil.api.access.guard import Guard
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
@@ -17,8 +17,9 @@ from veil.api.routes.requests import API_BODY_MAX_BYTES
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     """Returns a fresh application with all routes. ``middlewares`` run inside the one that renders errors."""
+    guard = Guard(backend.caller, backend.sources.authorizer, backend.sources.store, backend.closing)
     app = web.Application(
-        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, as_oneself, with_remarks]
+        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, guard.guard, with_remarks]
     )
     for routes in (
         DocumentRoutes(backend),

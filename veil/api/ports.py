@@ -4,6 +4,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from veil.access.rules import Action
+from veil.access.users import User
 from veil.objects.canonical import Admitted
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
@@ -139,8 +141,12 @@ class Caller:
     controllers: bool = False
     visible: Callable[[Obj], bool] = lambda obj: True
     """Which objects exist for this caller. Asked anew for every object and event."""
+    user: User | None = None
+    """The user of one request; None for the node's own token and sockets."""
+    may: Callable[[Action], bool] = lambda action: True
+    """True if that user may also do another action."""
 
     @property
     def username(self) -> str:
         """Returns the caller's name in the access log."""
-        return self.name
+        return self.user.name if self.user else self.name

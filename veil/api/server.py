@@ -57,7 +57,8 @@ class ApiServer:
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
         caller = Caller(name="users")
-        app, at = application(self._backend(caller), *self._noted(caller), authentication.bearer(token)), WebPort(context)
+        bearer = authentication.bearer(token, self._sources.authenticators)
+        app, at = application(self._backend(caller), *self._noted(caller), bearer), WebPort(context)
         at.watch(app)
         runner = await self._run(app)
         self._ports.append(at)
@@ -69,7 +70,8 @@ class ApiServer:
     async def listen_unix(self, path: Path) -> None:
         """Listens for this machine, and lets in every process that may open the socket (mode 0600)."""
         caller = Caller(name="local")
-        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True))
+        narrowing = authentication.narrowing(self._sources.authenticators)
+        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), narrowing)
 
     async def listen_controllers(self, path: Path, visible: Callable[[Obj], bool]) -> None:
         """Listens for this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""

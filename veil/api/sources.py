@@ -3,6 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from veil.access.authorizer import Authorizer
+from veil.access.users import Authenticator
 from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
@@ -31,6 +33,11 @@ class ApiSources:
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
     backups: BackupSource | None = None
+    authenticators: Sequence[Authenticator] = ()
+    """The TLS listener asks them in turn about each token that is not the node's own."""
+    authorizer: Authorizer = field(default_factory=Authorizer)
+    organisation: Callable[[], str] = str
+    """Returns the name of the node's organisation."""
     lacks: Callable[[], Sequence[str]] = tuple
     """Returns what the node needs to do its work and does not have, one line each."""
     pids: Callable[[], Mapping[str, int]] = dict

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from veil import errors
+from veil.access.users import Unauthenticated
 from veil.client.answers import HINT
 from veil.errors import ManifestInvalid, VeilError
 from veil.store.objects import Gone
@@ -33,6 +34,7 @@ _CODES: tuple[tuple[type[VeilError], int, str], ...] = (
     (errors.AlreadyExists, 409, "AlreadyExists"),
     (errors.Conflict, 409, "Conflict"),
     (errors.RestoreNeedsConfirmation, 409, ""),
+    (Unauthenticated, 401, "Unauthorized"),
     (errors.Forbidden, 403, "Forbidden"),
     (errors.DeadlineExceeded, 504, ""),
     (errors.Unavailable, 503, ""),

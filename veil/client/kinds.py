@@ -114,13 +114,13 @@ EVENTS = Resource(kind="Event", plural="events", group="", version="v1", short_n
 POD_DISRUPTION_BUDGETS = Resource(
     kind="PodDisruptionBudget", plural="poddisruptionbudgets", group="policy", version="v1", short_names=("pdb",)
 )
-_ACCESS = "rbac.authorization.k8s.io"
+RBAC_GROUP = "rbac.authorization.k8s.io"
 NEEDLESS = (
     Resource(kind="ServiceAccount", plural="serviceaccounts", group="", version="v1", short_names=("sa",)),
-    Resource(kind="Role", plural="roles", group=_ACCESS, version="v1"),
-    Resource(kind="RoleBinding", plural="rolebindings", group=_ACCESS, version="v1"),
-    Resource(kind="ClusterRole", plural="clusterroles", group=_ACCESS, version="v1", namespaced=False),
-    Resource(kind="ClusterRoleBinding", plural="clusterrolebindings", group=_ACCESS, version="v1", namespaced=False),
+    Resource(kind="Role", plural="roles", group=RBAC_GROUP, version="v1"),
+    Resource(kind="RoleBinding", plural="rolebindings", group=RBAC_GROUP, version="v1"),
+    Resource(kind="ClusterRole", plural="clusterroles", group=RBAC_GROUP, version="v1", namespaced=False),
+    Resource(kind="ClusterRoleBinding", plural="clusterrolebindings", group=RBAC_GROUP, version="v1", namespaced=False),
     POD_DISRUPTION_BUDGETS,
 )
 """What charts for Kubernetes bring, and what changes nothing here."""

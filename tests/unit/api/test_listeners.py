@@ -15,7 +15,9 @@ from cryptography import x509
 from tests.doubles.api import FakeNode, a_node, an_instance
 from tests.doubles.clocks import HandClock
 from tests.doubles.waiting import ENOUGH_S, calls, until
-from veil.api.access.authentication import ensure_token, review, rules
+from veil.access.authorizer import Authorizer
+from veil.api.access import reviews
+from veil.api.access.authentication import ensure_token
 from veil.api.access.certifying import SERVER_DAYS
 from veil.api.access.rights import allowed, check_cordon, check_create, check_update
 from veil.api.access.tls import ensure_certificates, server_context
@@ -335,7 +337,7 @@ def test_who_may_speak_with_containers() -> None:
     for subresource in ("exec", "attach", "portforward", "restart"):
         assert allowed(people, POD, "create", subresource)
         assert not allowed(controllers, POD, "create", subresource)
-    listed = {rule["resources"][0]: rule["verbs"] for rule in rules(people, {})["status"]["resourceRules"]}
+    listed = {rule["resources"][0]: rule["verbs"] for rule in reviews.rules(people, Authorizer(), {})["status"]["resourceRules"]}
     assert (listed["pods/exec"], listed["pods"]) == (["create", "get"], listed["deployments"])
 
 
@@ -355,7 +357,7 @@ def test_who_may_speak_with_containers() -> None:
 def test_access_reviews_say_what_the_verbs_do(group: str, resource: str, verb: str, users: bool, controllers: bool) -> None:
     asked = {"spec": {"resourceAttributes": {"group": group, "resource": resource, "verb": verb}}}
     answers = [
-        review(caller, asked)["status"]["allowed"]
+        reviews.access(caller, Authorizer(), asked)["status"]["allowed"]
         for caller in (Caller(name="users"), Caller(name="controllers", controllers=True))
     ]
     assert answers == [users, controllers]

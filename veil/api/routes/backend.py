@@ -1,9 +1,12 @@
 """Every route of one listener works with the same backend."""
 
 import asyncio
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+
+from aiohttp import web
 
 from veil.api import watches
+from veil.api.access.guard import PERMIT
 from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.ports import Caller
 from veil.api.restarts import PodRestarts
@@ -24,3 +27,8 @@ class Backend:
     """Is set when the server closes."""
     reset: watches.Signal = field(default_factory=watches.Signal)
     """Is fired when ``caller.visible`` says something else than before."""
+
+    def of(self, request: web.Request) -> "Backend":
+        """Returns the backend for the request's user, whose ``closing`` is also set when the user's permission ends."""
+        permit = request.get(PERMIT)
+        return self if permit is None else replace(self, caller=permit.caller, closing=permit.ended)

@@ -4,7 +4,7 @@ import msgspec
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST
 
-from veil.api.access import authentication
+from veil.api.access import authentication, reviews
 from veil.api.discovery import documents
 from veil.api.kubernetes import use
 from veil.api.kubernetes.openapi import V2_PROTOBUF, own_documents
@@ -20,7 +20,7 @@ class DocumentRoutes:
     """Answers the paths that name no object."""
 
     def __init__(self, backend: Backend) -> None:
-        self._caller = backend.caller
+        self._backend = backend
         self._sources = sources = backend.sources
         found = documents()
         found = found if sources.use is None else {**found, **use.documents(found["/apis"])}
@@ -69,10 +69,10 @@ class DocumentRoutes:
         return reply(document)
 
     async def _review(self, request: web.Request) -> web.Response:
-        return reply(authentication.review(self._caller, await object_in(request)), 201)
+        return reply(reviews.access(self._backend.of(request).caller, self._sources.authorizer, await object_in(request)), 201)
 
     async def _tell_who(self, request: web.Request) -> web.Response:
-        return reply(authentication.myself(self._caller), 201)
+        return reply(reviews.myself(self._backend.of(request).caller, self._sources.organisation()), 201)
 
     async def _list_rules(self, request: web.Request) -> web.Response:
-        return reply(authentication.rules(self._caller, await object_in(request)), 201)
+        return reply(reviews.rules(self._backend.of(request).caller, self._sources.authorizer, await object_in(request)), 201)

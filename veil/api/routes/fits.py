@@ -2,9 +2,13 @@
 
 from aiohttp import web
 
+from veil.api.access.actions import action_on
+from veil.api.access.guard import user_of
 from veil.api.fits.questions import FitQuestions, FitRequest
+from veil.api.kinds import WORKLOAD
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
+from veil.api.targets import RequestTarget
 from veil.client import fits
 from veil.errors import InvalidInput
 from veil.manifest.schemas import ANCHORED_KINDS, DEFAULT_NAMESPACE
@@ -31,9 +35,11 @@ class FitRoutes:
         objects = read(await request.read(), "manifest", kinds=ANCHORED_KINDS, left_out=left_out.append)
 
         def is_abandoned() -> bool:
-            return self._backend.closing.is_set() or request.transport is None or request.transport.is_closing()
+            return self._backend.of(request).closing.is_set() or request.transport is None or request.transport.is_closing()
 
         asked = FitRequest(objects=[_within(obj, namespace) for obj in objects], timeout_s=timeout_s, is_abandoned=is_abandoned)
+        for within in {obj["metadata"]["namespace"] for obj in asked.objects if obj["kind"] in fits.ASKED_KINDS}:
+            sources.authorizer.check(user_of(request), action_on(RequestTarget(kind=WORKLOAD, namespace=within), "create"))
         found = await FitQuestions(sources, sources.trial_terms, asked).review()
         return reply(found | {"notes": [*left_out, *found["notes"]]})
 

@@ -6,7 +6,9 @@ from functools import partial
 
 from aiohttp import web
 
+from veil.access.rules import Action
 from veil.api import watches
+from veil.api.access.actions import OBJECTS_ROUTE
 from veil.api.access.guests import Guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
@@ -26,6 +28,8 @@ from veil.client.requests import APPLY
 from veil.errors import InvalidInput
 from veil.types import Obj
 
+EVICTING = Action(verb="create", resource="pods", subresource="eviction")
+
 
 class ObjectRoutes:
     """Answers the paths that name a kind or an object."""
@@ -39,7 +43,10 @@ class ObjectRoutes:
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Adds one route for all kinds. It takes what no earlier route has taken."""
-        router.add_route("*", "/{root:apis?}/{rest:.+}", self._resource)
+        router.add_route("*", "/{root:apis?}/{rest:.+}", self._answer, name=OBJECTS_ROUTE)
+
+    async def _answer(self, request: web.Request) -> web.StreamResponse:
+        return await ObjectRoutes(self._backend.of(request))._resource(request)
 
     async def _resource(self, request: web.Request) -> web.StreamResponse:
         target = request[TARGET] = self._meant(request, parse_target(request.url.raw_path))
@@ -86,7 +93,7 @@ class ObjectRoutes:
             return reply(self._rendered(request, target.kind, obj))
         version = str(self._sources.store.resource_version)
         items = self._verbs.select(self._caller, target, query)
-        knows_all = not self._caller.controllers and not isinstance(self._caller, Guest)
+        knows_all = not self._caller.controllers and not isinstance(self._caller, Guest) and self._caller.may(EVICTING)
         if target.kind.resource == PODS and not target.namespace and knows_all:
             command = request.headers.get(COMMAND_HEADER, "")
             items += self._backend.evictions.also_there(query.get("fieldSelector", ""), command, items)

@@ -16,6 +16,7 @@ class ReportRoutes:
     """Answers for each optional source that the server has."""
 
     def __init__(self, backend: Backend) -> None:
+        self._backend = backend
         self._caller = backend.caller
         self._sources = backend.sources
         self._verbs = backend.verbs
@@ -54,5 +55,5 @@ class ReportRoutes:
         assert self._sources.use is not None
         name = request.match_info.get("name", "")
         target = RequestTarget(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
-        instances = self._verbs.select(self._caller, target, request.query)
+        instances = self._verbs.select(self._backend.of(request).caller, target, request.query)
         return reply(await use.pod_metrics(self._sources.use, instances, name=name, now_s=self._sources.clock.now_s()))

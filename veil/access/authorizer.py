@@ -1,0 +1,112 @@
+"""Decides what the users of one organisation may do. :meth:`Authorizer.refusal` guards each request and answers `auth can-i`.
+
+A user of None is the holder of the node's own token or socket, whom no role limits.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from veil.access.built_in import BUILT_IN, EVERYTHING, FOR_EVERY_USER, WITH_ANY_ROLE
+from veil.access.roles import Binding, RoleKey
+from veil.access.rules import Action, Rule
+from veil.access.users import Grant, User
+from veil.client.kinds import RBAC_GROUP
+from veil.errors import Forbidden, NotFound
+
+_HINT = "`veil auth can-i --list` shows what you may do; an administrator of your organisation can bind a role to you"
+
+_ONLY_VERBS = {"log": "get"} | dict.fromkeys(("attach", "eviction", "exec", "portforward", "restart"), "create")
+"""Subresources that do the same by every HTTP method: a WebSocket opens a shell with a GET."""
+
+
+@dataclass(frozen=True, slots=True)
+class RolesInEffect:
+    """Holds the roles and bindings that count."""
+
+    roles: Mapping[RoleKey, Sequence[Rule]] = field(default_factory=dict)
+    bindings: Sequence[Binding] = ()
+
+
+class Authorizer:
+    """Answers by the roles ``in_effect`` now. ``registry_refusal`` says why the organisation may not do something, if so."""
+
+    def __init__(
+        self, in_effect: Callable[[], RolesInEffect] = RolesInEffect, registry_refusal: Callable[[Action], str] = lambda _: ""
+    ) -> None:
+        self._in_effect = in_effect
+        self._registry_refusal = registry_refusal
+
+    def refusal(self, user: User | None, action: Action) -> str:
+        """Returns why ``user`` may not do ``action``; empty if a role allows it and the organisation has the right."""
+        action = _as_served(action)
+        if user is not None and not any(rule.allows(action) for rule in self.rules(user, action.namespace)):
+            return f'User "{user.name}" cannot {action}'
+        return self._registry_refusal(action)
+
+    def allows(self, user: User | None, action: Action) -> bool:
+        """True if the API lets the request through. The contract and other nodes judge those of the node's own token."""
+        return user is None or not self.refusal(user, action)
+
+    def check(self, user: User | None, action: Action) -> None:
+        """Raises Forbidden unless :meth:`allows`."""
+        if not self.allows(user, action):
+            raise Forbidden(self.refusal(user, action), hint=_HINT)
+
+    def rules(self, user: User | None, namespace: str) -> list[Rule]:
+        """Returns the rules that ``user`` has in ``namespace``, or at the cluster scope if that is empty."""
+        if user is None:
+            return list(EVERYTHING)
+        held = [(one.role, one.namespace) for one in self._in_effect().bindings if one.names(user)]
+        held += [(RoleKey("ClusterRole", "", one.role), one.namespace) for one in user.grants]
+        given = [rule for role, where in dict.fromkeys(held) if where in ("", namespace) for rule in self._rules_of(role) or ()]
+        return [*FOR_EVERY_USER, *(WITH_ANY_ROLE if held else ()), *given]
+
+    def check_grant(self, user: User | None, grant: Grant) -> None:
+        """Raises NotFound for an unknown role, and Forbidden unless ``user`` could give it by creating a binding."""
+        role, bindings = RoleKey("ClusterRole", "", grant.role), "rolebindings" if grant.namespace else "clusterrolebindings"
+        self.check(user, Action(verb="create", group=RBAC_GROUP, resource=bindings, namespace=grant.namespace))
+        if self._rules_of(role) is None:
+            raise _unknown(role)
+        self.check_binding(user, role, grant.namespace)
+
+    def check_binding(self, user: User | None, role: RoleKey, namespace: str) -> None:
+        """Raises Forbidden or NotFound unless ``user`` has all that ``role`` gives in ``namespace``, or the verb ``bind``."""
+        if user is None or self.allows(user, _on_role("bind", role, namespace)):
+            return
+        if (rules := self._rules_of(role)) is None:
+            raise _unknown(role)
+        self._check_held(user, rules, namespace)
+
+    def check_role(self, user: User | None, role: RoleKey, rules: Iterable[Rule]) -> None:
+        """Raises Forbidden unless ``user`` has all that ``rules`` give, or the verb ``escalate``."""
+        if user is not None and not self.allows(user, _on_role("escalate", role, role.namespace)):
+            self._check_held(user, rules, role.namespace)
+
+    def _check_held(self, user: User, rules: Iterable[Rule], namespace: str) -> None:
+        held = dict.fromkeys(self.rules(user, namespace))
+        for action in (action for rule in rules if rule not in held for action in rule.actions(namespace)):
+            if not any(rule.allows(action) for rule in held):
+                raise Forbidden(
+                    f'User "{user.name}" cannot grant a permission that this user lacks: {action}',
+                    hint="ask a user who has it, or leave it out",
+                )
+
+    def _rules_of(self, role: RoleKey) -> Sequence[Rule] | None:
+        if role.kind == "ClusterRole" and role.name in BUILT_IN:
+            return BUILT_IN[role.name]
+        return self._in_effect().roles.get(role)
+
+
+def _as_served(action: Action) -> Action:
+    """Returns what the action amounts to. The path of a status serves the whole object, even that of a Secret."""
+    if action.subresource == "status":
+        return replace(action, subresource="")
+    return replace(action, verb=_ONLY_VERBS.get(action.subresource, action.verb))
+
+
+def _on_role(verb: str, role: RoleKey, namespace: str) -> Action:
+    return Action(verb=verb, group=RBAC_GROUP, resource=f"{role.kind.lower()}s", namespace=namespace, name=role.name)
+
+
+def _unknown(role: RoleKey) -> NotFound:
+    return NotFound(f'there is no {role.kind} "{role.name}"', hint=f"the built-in ClusterRoles are {', '.join(BUILT_IN)}")

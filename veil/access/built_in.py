@@ -1,0 +1,79 @@
+"""Lists the ClusterRoles that every node has, and what users may do without one.
+
+They name each resource, so a new kind or route is closed to them until it is added here. A kind that is served in two API groups
+is listed in both.
+"""
+
+from collections.abc import Mapping
+
+from veil.access.rules import ANY, Rule
+from veil.client.kinds import GROUP, RBAC_GROUP
+
+_READ = "get list watch"
+_WRITE = "create update patch delete deletecollection"
+
+
+def _rules(verbs: str, resources: Mapping[str, str]) -> tuple[Rule, ...]:
+    """Returns one rule for each API group."""
+    return tuple(
+        Rule(verbs=tuple(verbs.split()), api_groups=(group,), resources=tuple(names.split()))
+        for group, names in resources.items()
+    )
+
+
+_APPLIED = {
+    "": "configmaps persistentvolumeclaims pods serviceaccounts services",
+    "apps": "daemonsets deployments deployments/scale statefulsets statefulsets/scale",
+    "autoscaling": "horizontalpodautoscalers",
+    "batch": "cronjobs jobs",
+    "networking.k8s.io": "ingresses networkpolicies",
+    "policy": "poddisruptionbudgets",
+    GROUP: "configmaps cronjobs gitsources horizontalpodautoscalers ingresses networkpolicies persistentvolumeclaims "
+    "persistentvolumeclaims/copies services workloads workloads/scale",
+}
+_SHOWN = {
+    "": "endpoints events namespaces pods/log",
+    "apps": "controllerrevisions replicasets",
+    "discovery.k8s.io": "endpointslices",
+    "metrics.k8s.io": "pods",
+    GROUP: "instances instances/log namespaces workloads/rounds",
+}
+_FOR_EDITORS = {
+    "": "secrets pods/attach pods/exec pods/portforward pods/restart",
+    GROUP: "secrets instances/attach instances/exec instances/portforward instances/restart gitsources/preview "
+    "persistentvolumeclaims/restore persistentvolumeclaims/undelete",
+}
+
+_VIEW = (*_rules(_READ, _APPLIED), *_rules(_READ, _SHOWN))
+_EDIT = (*_VIEW, *_rules(_WRITE, _APPLIED), *_rules(f"{_READ} {_WRITE}", _FOR_EDITORS))
+_ADMIN = (*_EDIT, *_rules(f"{_READ} {_WRITE}", {RBAC_GROUP: "rolebindings roles"}))
+_NODE_OPERATOR = (
+    *_rules(f"{_READ} update patch", {"": "nodes", GROUP: "nodes"}),
+    *_rules(_READ, {"": "events namespaces pods", "apps": "daemonsets", "metrics.k8s.io": "pods", GROUP: "instances namespaces"}),
+    *_rules("create", {"": "pods/eviction", GROUP: "nodes/drain instances/evict clusterpolicies/draft"}),
+    *_rules("get", {GROUP: "placements/audit placements/transcript"}),
+    *_rules("list create delete", {GROUP: "datasets datasets/approval invitations/approval"}),
+    Rule(verbs=("get",), paths=("/metrics",)),
+)
+
+EVERYTHING = (*_rules(ANY, {ANY: ANY}), Rule(verbs=(ANY,), paths=(ANY,)))
+
+BUILT_IN: Mapping[str, tuple[Rule, ...]] = {
+    "view": _VIEW,
+    "edit": _EDIT,
+    "admin": _ADMIN,
+    "node-operator": _NODE_OPERATOR,
+    "cluster-admin": EVERYTHING,
+}
+
+FOR_EVERY_USER = (
+    Rule(verbs=("get",), paths=("/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/healthz", "/livez", "/readyz")),
+    *_rules("create", {"authorization.k8s.io": "selfsubjectaccessreviews selfsubjectrulesreviews"}),
+    *_rules("create", {"authentication.k8s.io": "selfsubjectreviews"}),
+)
+
+WITH_ANY_ROLE = (
+    *_rules(_READ, {GROUP: "clusterpolicies clusterpolicies/scheduled keyepochs nodes overview placements"}),
+    *_rules("create", {GROUP: "fits"}),  # its route asks for the right to create each workload in question
+)
+"""What a user with a role in any namespace may do: read what the chain publishes, which the `veil` commands explain with."""

@@ -1,0 +1,140 @@
+"""Every request of every listener passes this guard, which asks the authorizer before the route and while the route answers."""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from veil.access.authorizer import Authorizer
+from veil.access.rules import Action
+from veil.access.users import Unauthenticated, User
+from veil.api.access.actions import OBJECTS_ROUTE, action_of
+from veil.api.access.authentication import CREDENTIAL
+from veil.api.access.guests import Guest
+from veil.api.ports import Caller
+from veil.api.targets import SPOKEN, is_true, parse_target
+from veil.client.requests import PERMITTED
+from veil.errors import Forbidden, InvalidInput, VeilError
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+RECHECK_S = 1.0
+"""How long a watch, a log or a shell can outlast its permission."""
+
+
+@dataclass(frozen=True, slots=True)
+class Permit:
+    """Holds the caller of one user's request, and an event that is set when its permission ends or the server closes."""
+
+    caller: Caller
+    ended: asyncio.Event
+
+
+PERMIT = web.RequestKey("permit", Permit)
+IMPERSONATED = web.RequestKey("impersonated", User)
+
+
+def user_of(request: web.Request) -> User | None:
+    """Returns the user whose roles count; None for the node's own token and sockets."""
+    credential = request.get(CREDENTIAL)
+    return request.get(IMPERSONATED) or (credential.user if credential else None)
+
+
+class Guard:
+    """Guards the routes of the listener of ``caller``."""
+
+    def __init__(self, caller: Caller, authorizer: Authorizer, store: ObjectStore, closing: asyncio.Event) -> None:
+        self._caller = caller
+        self._authorizer = authorizer
+        self._store = store
+        self._closing = closing
+
+    @web.middleware
+    async def guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Refuses what the request's user may not do."""
+        if any(name.lower().startswith("impersonate-") for name in request.headers):
+            request[IMPERSONATED] = self._impersonated(request)
+        if (user := user_of(request)) is None:
+            return await handler(request)
+        action = action_of(request)
+        if action.subresource not in SPOKEN and request.body_exists:
+            await request.read()  # a client could hold its body back until its permission has ended
+        within = self._judge(request, action)
+
+        def is_permitted() -> bool:
+            try:
+                return self._judge(request, action) == within
+            except VeilError:
+                return False
+
+        caller = replace(
+            self._caller,
+            user=user,
+            visible=lambda obj: within is None or _namespace_of(obj) in within,
+            may=lambda other: self._authorizer.allows(user, other),
+        )
+        permit = request[PERMIT] = Permit(caller, asyncio.Event())
+        watching = asyncio.create_task(self._end(permit, is_permitted))
+        try:
+            return await handler(request)
+        finally:
+            watching.cancel()
+
+    def _judge(self, request: web.Request, action: Action) -> frozenset[str] | None:
+        """Returns the namespaces to which a list is narrowed, if it is. Raises Unauthenticated, Forbidden."""
+        credential, user = request.get(CREDENTIAL), user_of(request)
+        if credential is not None and not credential.is_valid():
+            raise Unauthenticated("the token has expired or was revoked")
+        if credential is not None and (other := request.get(IMPERSONATED)) is not None and not _is_discovery(action):
+            for resource, name in (("users", other.name), *(("groups", group) for group in other.groups)):
+                self._authorizer.check(credential.user, Action(verb="impersonate", resource=resource, name=name))
+        if not _asks_for_permitted(request, action) or self._authorizer.allows(user, action):
+            self._authorizer.check(user, action)
+            return None
+        names = map(_namespace_of, self._store.list("Namespace"))
+        return frozenset(name for name in names if self._authorizer.allows(user, replace(action, namespace=name)))
+
+    def _impersonated(self, request: web.Request) -> User:
+        if self._caller.controllers or isinstance(self._caller, Guest):
+            raise Forbidden("guests and controllers cannot act as another user", hint="leave out --as and --as-group")
+        name, groups = request.headers.get("Impersonate-User", ""), request.headers.getall("Impersonate-Group", ())
+        if not all(one and one.isprintable() for one in (name, *groups)):
+            raise InvalidInput("acting as another user needs that user's name, and printable names", hint="add --as USER")
+        return User(name, tuple(groups))
+
+    async def _end(self, permit: Permit, is_permitted: Callable[[], bool]) -> None:
+        try:
+            while not self._closing.is_set():
+                try:
+                    async with asyncio.timeout(RECHECK_S):
+                        await self._closing.wait()
+                except TimeoutError:
+                    if not is_permitted():
+                        return
+        finally:
+            permit.ended.set()
+
+
+def _is_discovery(action: Action) -> bool:
+    """True for what is the same for every user. kubectl asks there first, and shows no message if it is refused there."""
+    return action.verb == "get" and action.path.strip("/").partition("/")[0] in ("api", "apis", "openapi")
+
+
+def _asks_for_permitted(request: web.Request, action: Action) -> bool:
+    """True for a list or watch across namespaces that is content with those in which the user may do it."""
+    if (
+        not is_true(request.query.get(PERMITTED, ""))
+        or action.verb not in ("list", "watch")
+        or action.namespace
+        or action.subresource
+    ):
+        return False
+    if request.match_info.route.name != OBJECTS_ROUTE:
+        return action.group == "metrics.k8s.io"
+    return action.resource == "namespaces" or parse_target(request.url.raw_path).kind.resource.namespaced
+
+
+def _namespace_of(obj: Obj) -> str:
+    return str(obj["metadata"]["name"] if obj["kind"] == "Namespace" else obj["metadata"].get("namespace", ""))
