@@ -8,9 +8,9 @@ import asyncio
 import subprocess
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from shutil import which
 from typing import Any
@@ -18,11 +18,19 @@ from typing import Any
 from playwright.async_api import async_playwright
 
 from tests.browser.sample import IMAGE, Entrance, sample_node
+from tests.doubles.api import FakeNode
+from tests.unit.node.backups.home import BackupHome
 from veil.cli.ui import words
 from veil.client.blocking import unix_config
 from veil.console.server import Console
+from veil.types import Secret
 
 SCREENS = {
+    "overview": "overview",
+    "storage": "storage",
+    "claim": "storage/default/files",
+    "namespaces": "namespaces",
+    "datasets": "datasets",
     "workloads": "workloads",
     "workload": "workloads/default/web",
     "why": "workloads/default/import",
@@ -43,7 +51,7 @@ NOWHERE_ELSE = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
 DRAWN_MS = 500
 
 PICTURES = Path(__file__).parents[2] / "docs" / "how-to" / "pictures"
-IN_DOCS = {"workload": 500, "why": 530, "round": 700, "policy": 800}
+IN_DOCS = {"overview": 560, "workload": 700, "round": 800, "policy": 800}
 """The screens on the page, and how much of each is shown."""
 
 
@@ -55,16 +63,30 @@ async def chromium() -> AsyncIterator[Any]:
         await browser.close()
 
 
+@dataclass
+class SampleConsole:
+    node: FakeNode
+    home: BackupHome
+    console: Console
+    listens_at: str
+
+    def address(self, role: str = "") -> str:
+        """Returns an address that opens one session: with all rights, or with a token of :class:`Roles`."""
+        config = replace(unix_config(self.node.socket), context="berlin", token=Secret(role.encode()) if role else None)
+        return f"{self.listens_at}#ticket={self.console.ticket(config)}"
+
+
 @asynccontextmanager
-async def sample_console(directory: Path) -> AsyncIterator[Callable[[], str]]:
-    """Of :mod:`tests.browser.sample`. Gives what makes addresses, each of which opens one session."""
-    node, console = await sample_node(directory), Console(words())
-    address, config = await console.listen(), replace(unix_config(node.socket), context="berlin")
+async def sample_console(directory: Path, **sources: Any) -> AsyncIterator[SampleConsole]:
+    """Of :mod:`tests.browser.sample`, with these sources in place of its own."""
+    home, console = BackupHome(), Console(words())
+    node = await sample_node(directory, home, **sources)
     try:
-        yield lambda: f"{address}#ticket={console.ticket(config)}"
+        yield SampleConsole(node, home, console, await console.listen())
     finally:
         await console.close()
         await node.close()
+        await home.close()
 
 
 async def enter(page: Any, address: str) -> None:
@@ -83,17 +105,17 @@ async def look(directory: Path, screens: list[str]) -> None:
     door = Console({}, Entrance())
     entrance = await door.listen()
     with tempfile.TemporaryDirectory() as place:
-        async with chromium() as browser, sample_console(Path(place)) as address:
+        async with chromium() as browser, sample_console(Path(place)) as sample:
             for name, ((width, height), scheme) in LOOKS.items():
                 page = await browser.new_page(viewport={"width": width, "height": height}, color_scheme=scheme)
                 page.on("pageerror", lambda error: print("error:", error))
                 await page.goto(entrance)
                 await page.get_by_role("button", name="Sign in").wait_for()
                 await page.screenshot(path=directory / f"entrance-{name}.png")
-                await enter(page, address())
+                await enter(page, sample.address())
                 for screen in screens:
                     await go(page, screen)
-                    await page.screenshot(path=directory / f"{screen}-{name}.png", full_page=name == "narrow")
+                    await page.screenshot(path=directory / f"{screen}-{name}.png", full_page=True)
                 await page.close()
     await door.close()
 
@@ -101,9 +123,9 @@ async def look(directory: Path, screens: list[str]) -> None:
 async def illustrate() -> None:
     """The policy's page with a draft."""
     with tempfile.TemporaryDirectory() as place:
-        async with chromium() as browser, sample_console(Path(place)) as address:
-            page = await browser.new_page(viewport={"width": 1100, "height": 800}, color_scheme="light")
-            await enter(page, address())
+        async with chromium() as browser, sample_console(Path(place)) as sample:
+            page = await browser.new_page(viewport={"width": 1200, "height": 800}, color_scheme="light")
+            await enter(page, sample.address())
             for screen, height in IN_DOCS.items():
                 await go(page, screen)
                 if screen == "policy":
@@ -111,8 +133,8 @@ async def illustrate() -> None:
                     await page.get_by_role("button", name="Allow", exact=True).click()
                     await page.get_by_role("button", name="Discard").scroll_into_view_if_needed()
                 path = PICTURES / f"console-{'draft' if screen == 'policy' else screen}.png"
-                await page.screenshot(path=path, clip={"x": 0, "y": 0, "width": 1100, "height": height})
-                subprocess.run(["pngquant", "--force", "--strip", "--output", path, "16", path], check=True)
+                await page.screenshot(path=path, clip={"x": 0, "y": 0, "width": 1200, "height": height})
+                subprocess.run(["pngquant", "--force", "--strip", "--output", path, "48", path], check=True)
 
 
 if __name__ == "__main__":

@@ -1,21 +1,37 @@
 """A node with something of everything that the console shows, without a cluster behind it."""
 
+import json
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
+from tests.unit.node.backups.home import BackupHome
 from veil import __version__
+from veil.access.users import Credential, Grant, User
+from veil.config import NodeSettings
 from veil.console.login import Visitor
+from veil.datasets.approvals import WaitingProgram
+from veil.datasets.judging import IMAGE_REFUSED
+from veil.datasets.programs import DatasetProgram
+from veil.datasets.site import DatasetFiles
 from veil.errors import Forbidden
+from veil.founding.approval import GAINS
+from veil.founding.report import add_keys, add_survival, empty_report
+from veil.node.overview.datasets import ServedDatasets
 from veil.objects.assemble import API_VERSION
-from veil.types import Obj, rfc3339
+from veil.types import Obj, SystemClock, rfc3339
 from veil.wire.peers.use import ContainerFigures, InstanceUse
 
 PEERS = {name: f"12D3KooW{letter * 44}" for name, letter in (("berlin", "b"), ("paris", "p"), ("oslo", "o"), ("lisbon", "l"))}
 OPERATORS = {"berlin": "0x" + "b1" * 20, "paris": "0x" + "9a" * 20, "oslo": "0x" + "05" * 20, "lisbon": "0x" + "15" * 20}
+ORGANISATIONS = {"berlin": "clinic", "paris": "lab", "oslo": "city", "lisbon": "port"}
 IMAGE = "registry.example.org/shop/web:2.4@sha256:" + "3f" * 32
+SERVING = {"network": "bridge", "volumes": [{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]}
+PROGRAM = DatasetProgram(
+    image="registry.example.org/lab/count:3", digests=("sha256:" + "7c" * 32,), changes={"args": ["--by", "age"]}
+)
 
 
 def ago(seconds: float) -> str:
@@ -32,6 +48,7 @@ def member(name: str, *, phase: str = "Active", mesh: str = "alive", conditions:
     node["metadata"]["labels"] |= {"region": "eu", "disk": "ssd"}
     node["status"] |= {"phase": phase, "mesh": mesh, "peerID": PEERS[name], "operator": OPERATORS[name], "version": __version__}
     node["status"]["addresses"] = [f"/dns4/{name}.example.org/tcp/4001"]
+    node["status"]["organisationName"] = ORGANISATIONS[name]
     node["status"]["policy"] = "a1" * 32
     seen = [condition("Reachable", mesh == "alive", "SwimAlive" if mesh == "alive" else "SwimDown", f"SWIM: {mesh}")]
     node["status"]["conditions"] = [*seen, condition("Eligible", phase == "Active", phase), *conditions]
@@ -56,11 +73,9 @@ def event(of: str, reason: str, message: str, age_s: float, *, kind: str = "Inst
 
 
 def objects() -> list[Obj]:
-    well = [condition(kind, True, reason) for kind, reason in (("ChainSynced", "CaughtUp"), ("KeysReady", "Loaded"))]
-    funds = condition(
-        "OperatorFunded", False, "NoEther", f"the operator's account {OPERATORS['berlin']} has no ether: send it some"
-    )
-    found = [member("berlin", conditions=[*well, funds]), member("paris"), member("oslo", phase="Cordoned")]
+    reasons = {"ChainSynced": "CaughtUp", "KeysReady": "EpochComplete", "NextKeysReady": "NoNextEpoch"}
+    well = [condition(kind, True, reason) for kind, reason in (reasons | {"KeysRenewed": "RenewalNotDue"}).items()]
+    found = [member("berlin", conditions=well), member("paris"), member("oslo", phase="Cordoned")]
     asked = [{"organisation": OPERATORS["paris"], "rounds": 41, "knownBits": 3.1}]
     found[0]["status"]["exposure"] = {"reservePercent": 10, "allBits": 5.4, "organisations": asked}
     found.append(member("lisbon", mesh="dead"))
@@ -68,6 +83,7 @@ def objects() -> list[Obj]:
         workload = a_workload(name, replicas=replicas)
         workload["spec"]["template"]["containers"][0]["image"] = IMAGE
         workload["metadata"] |= {"generation": 1, "creationTimestamp": ago(7200), "uid": name}
+        workload["spec"]["template"] |= SERVING if name == "web" else {}
         placed = condition("Placed", not reason, reason or "Appended", "no node has room for it" if reason else "")
         available = condition("Available", ready == replicas, "Ready" if ready == replicas else "NotReady", "1 of 2 are ready")
         workload["status"] = {"readyReplicas": ready, "conditions": [placed, available]}
@@ -89,13 +105,31 @@ def objects() -> list[Obj]:
     }
     other = a_gitsource("billing", url="ssh://git@git.example.org/billing.git")
     other["status"] = {"conditions": [condition("Ready", False, "AuthenticationFailed", "the server refused the key")]}
-    found += [source, other, *agreed(), *placements(), *events()]
+    found += [source, other, *agreed(), *placements(), *events(), *around()]
+    return found
+
+
+def around() -> list[Obj]:
+    """Returns a Service, a site and an autoscaler for each of two workloads."""
+    found = []
+    for name, workload in (("shop", "web"), ("post", "mail")):
+        path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": name, "port": {"number": 80}}}}
+        specs = {
+            "Service": {"selector": {"app": workload}, "ports": [{"port": 80}]},
+            "Ingress": {"rules": [{"host": f"{name}.example.org", "http": {"paths": [path]}}]},
+            "HorizontalPodAutoscaler": {"scaleTargetRef": {"kind": "Workload", "name": workload}, "maxReplicas": 8},
+        }
+        metadata = {"name": name, "namespace": "default"}
+        found += [
+            {"apiVersion": API_VERSION, "kind": kind, "metadata": {**metadata}, "spec": spec} for kind, spec in specs.items()
+        ]
     return found
 
 
 def agreed() -> list[Obj]:
     committee = [PEERS[name] for name in ("berlin", "paris", "oslo")]
     spec = {"mode": "threshold", "parameters": "flooded", "threshold": 2, "committee": committee, "maxDecryptions": 200000}
+    spec |= {"madeBy": "SeveralDealers", "dealers": committee}
     spec["circuits"] = [{"name": "default-16", "profile": "default", "shape": "flat", "candidates": 16}]
     epochs = [
         {
@@ -189,6 +223,41 @@ def _used(number: int) -> InstanceUse:
     return InstanceUse(object_id=bytes(32), generation=1, replica=number, disk_bytes=(12 + number) << 20, containers=(main,))
 
 
+class Overview:
+    """Reports as the API's OverviewSource does."""
+
+    def __init__(self) -> None:
+        asks = {"name": "school", "kind": "organisation", "address": "192.0.2.7", "gains": GAINS["organisation"]}
+        self.invitations = [asks | {"approvals": 2, "needed": 3, "awaits": ["clinic", "port"], "awaitsThisNode": True}]
+
+    async def report(self) -> Obj:
+        report = empty_report("research", 3) | {"invitations": self.invitations, "approvesHere": True, "advice": []}
+        report["organisations"] = [{"name": name, "id": OPERATORS[node], "nodes": [node]} for node, name in ORGANISATIONS.items()]
+        report["accounts"] = {one["id"]: one["name"] for one in report["organisations"]}
+        report["rights"] = {"default": {"editors": [], "viewers": [OPERATORS["paris"]]}}
+        add_keys(report, agreed()[:-1])
+        add_survival(report)
+        return report | {"decisions": {"left": 2950, "allowed": 4096, "days": 84}}
+
+
+class Roles:
+    """Implements Authenticator: the token ROLE:NAMESPACE is Ada's, with that role."""
+
+    async def authenticate(self, token: str) -> Credential:
+        return Credential(User("ada", grants=() if token == "none" else (Grant(*token.split(":")),)))
+
+
+def datasets(directory: Path, approvals: tuple[str, ...] = ("datasets",)) -> ServedDatasets:
+    """Returns the dataset heart, for which PROGRAM waits."""
+    files, owner = DatasetFiles(directory, None), OPERATORS["paris"]
+    files.rules.write_text(json.dumps({"datasets": {"heart": {"path": str(directory), "contact": "office", "owners": [owner]}}}))
+    files.waiting.add(
+        "heart", WaitingProgram(program=PROGRAM, workload="lab/count", owners=(owner,), why=IMAGE_REFUSED, at_s=time.time())
+    )
+    settings = NodeSettings(directory=directory, name="berlin", rpc_urls=(), contract="", api_approvals=approvals)
+    return ServedDatasets(settings, SystemClock())
+
+
 class Schedule:
     """Implements the API's ScheduleSource."""
 
@@ -236,10 +305,16 @@ REPORT = {
 }
 
 
-async def sample_node(directory: Path) -> FakeNode:
-    """Started; its socket is ``directory``'s api.sock."""
+async def sample_node(directory: Path, home: BackupHome, **sources: Any) -> FakeNode:
+    """Started; its socket is ``directory``'s api.sock. ``home`` has its backups."""
     node = FakeNode(directory)
-    node.give(use=Use(), rounds=Rounds(), schedule=Schedule())
+    node.give(use=Use(), rounds=Rounds(), schedule=Schedule(), overview=Overview(), datasets=datasets(directory))
+    node.give(backups=home.backups, authenticators=(Roles(),), **sources)
+    home.lasts_s = dict.fromkeys(("list", "copy", "restore"), 0.0)
+    await home.claim()
+    backup = {"every": "daily", "keep": 7, "newestCopyTime": ago(4 * 3600)}
+    claim = home.store.get("PersistentVolumeClaim", "default", "files")
+    node.store.put({**claim, "status": {"phase": "Bound", "veilNode": "paris", "veilBackup": backup}})
     for obj in objects():
         node.store.put(obj)
     node.auditor.reports = {f"7-{10 + number}-0": REPORT for number in range(3)}
@@ -249,4 +324,6 @@ async def sample_node(directory: Path) -> FakeNode:
         ]
         node.logs.lines[f"web-1-{number}"] = lines
     await node.start()
+    owned = {"spec": {"homePeers": [PEERS["berlin"]]}, "status": {"owner": OPERATORS["berlin"]}}
+    node.store.put(node.store.get("Namespace", "", "default") | owned)
     return node

@@ -37,7 +37,7 @@ async def troubles(page: Any, name: str, *, dark: bool = True) -> dict[tuple[str
 
 async def test_they_are_for_everybody(tmp_path: Path) -> None:
     door, wrong = Console({}, Entrance()), []
-    async with chromium() as browser, sample_console(tmp_path) as address:
+    async with chromium() as browser, sample_console(tmp_path) as sample:
         page = await browser.new_page(viewport=PHONE)
         page.on("pageerror", lambda error: wrong.append(str(error)))
         await page.add_init_script(path=AXE)
@@ -48,7 +48,7 @@ async def test_they_are_for_everybody(tmp_path: Path) -> None:
         await page.get_by_role("button", name="Sign in").click()
         await expect(page.get_by_role("alert")).to_contain_text("not this node's token")
 
-        await page.goto(address())
+        await page.goto(sample.address())
         await expect(page.get_by_role("heading", name="Workloads")).to_be_visible()
         for number, (name, where) in enumerate(SCREENS.items()):
             await page.evaluate("(where) => { location.hash = where }", where)

@@ -19,6 +19,7 @@ class OverviewRoutes:
     """Answers people and tools."""
 
     def __init__(self, backend: Backend) -> None:
+        self._backend = backend
         self._caller = backend.caller
         self._sources = backend.sources
 
@@ -34,8 +35,7 @@ class OverviewRoutes:
     async def _report(self, request: web.Request) -> web.Response:
         assert self._sources.overview is not None
         withheld = {"decisions": None, "approvesHere": False} if isinstance(self._caller, Guest) else {}
-        namespaces = sorted(one["metadata"]["name"] for one in self._sources.store.list("Namespace"))
-        return reply({**await self._sources.overview.report(), "namespaces": namespaces, **withheld})
+        return reply(await self._sources.overview.report() | withheld)
 
     async def _approve_joiner(self, request: web.Request) -> web.Response:
         assert self._sources.overview is not None
@@ -49,7 +49,8 @@ class OverviewRoutes:
     async def _approve_program(self, request: web.Request) -> web.Response:
         assert self._sources.datasets is not None
         (program, note), name = await _texts(request, "request", "note"), request.match_info["name"]
-        return reply(await asyncio.to_thread(self._sources.datasets.approve, name, program, by=self._caller.username, note=note))
+        by = self._backend.of(request).caller.username
+        return reply(await asyncio.to_thread(self._sources.datasets.approve, name, program, by=by, note=note))
 
 
 async def _texts(request: web.Request, *names: str) -> list[str]:

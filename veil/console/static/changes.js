@@ -16,10 +16,3 @@ export const take = (state, { type, object, message }) => {
   else objects.set(nameOf(object), object);
   return state;
 };
-
-/** What several watches have told together, with the objects also as a `list`. */
-export const joined = (states) => {
-  const objects = states.length === 1 ? states[0].objects : new Map(states.flatMap((one) => [...one.objects]));
-  const { away, since } = states.find((one) => one.away) ?? nothing();
-  return { objects, list: [...objects.values()], whole: states.every((one) => one.whole), away, since };
-};

@@ -1,6 +1,6 @@
 /** The page around the screens: where one is, which node is asked, the keys, and the end of a session. */
 import { ask, begin, end, waysIn } from "./session.js";
-import { useRights, useRightsSomewhere } from "./rights.js";
+import { signedIn, useRights, useRightsSomewhere } from "./rights.js";
 import { Apply } from "./screens/apply.js";
 import { Datasets } from "./screens/datasets.js";
 import { Events } from "./screens/events.js";
@@ -33,8 +33,8 @@ const SCREENS = {
 };
 
 /** What a user has to be allowed for a screen to be in the menu. */
-const IN_A_NAMESPACE = { workloads: "watch workloads", storage: "watch persistentvolumeclaims", sources: "watch gitsources", events: "watch events" };
-const IN_THE_CLUSTER = { namespaces: "watch namespaces", members: "watch nodes", datasets: "list datasets", keys: "watch keyepochs", policy: "watch clusterpolicies", rounds: "watch placements" };
+const IN_A_NAMESPACE = { workloads: "watch workloads", storage: "watch persistentvolumeclaims", sources: "watch gitsources", events: "watch events", namespaces: "watch namespaces" };
+const IN_THE_CLUSTER = { members: "watch nodes", datasets: "list datasets", keys: "watch keyepochs", policy: "watch clusterpolicies", rounds: "watch placements" };
 const WITHIN = { apply: ["workloads", Apply], logs: ["workloads", Logs], shell: ["workloads", Shell] };
 
 const where = () => location.hash.slice(1).split("/").map(decodeURIComponent);
@@ -94,7 +94,7 @@ const App = ({ about }) => {
 const app = document.getElementById("app");
 const show = (what) => render(what, app);
 const sayProblem = ({ message }) => show(html`<main><h1>Veil</h1><p role="alert">${message}</p></main>`);
-const open = async () => show(html`<${App} about=${await ask("/about")} />`);
+const open = () => ask("/about").then((about) => (signedIn(about), show(html`<${App} about=${about} />`)));
 
 /** Who has no session is shown the ways in, where there are any. */
 const start = async () => {

@@ -1,6 +1,6 @@
 /** Asks the node what the user may do, so that screens hide the rest. The node checks each request all the same. */
 import { ask } from "./session.js";
-import { API, useEffect, useObjects, useState } from "./ui.js";
+import { API, useEffect, useState } from "./ui.js";
 
 const REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
 const GROUPS = { pods: "", events: "", rolebindings: "rbac.authorization.k8s.io" };
@@ -11,24 +11,32 @@ const KEPT_MS = 30_000;
 const known = new Map();
 const forget = () => (known.clear(), dispatchEvent(new Event("veil-rights-old")));
 setInterval(forget, KEPT_MS);
-addEventListener("veil-session-begun", forget);
+
+/** The guests of a node, who sign in by a wallet, cannot ask it. They read, and draft changes of the policy. */
+let isGuest = false;
+const NOT_FOR_GUESTS = new Set(["list datasets", "list rolebindings", "get placements/audit", "get gitsources/preview"]);
+export const DRAFTING = "create clusterpolicies/draft";
+
+/** Begins anew for the user of a new session. */
+export const signedIn = ({ account }) => ((isGuest = Boolean(account)), forget());
 
 const once = (key, find) => known.get(key) ?? known.set(key, find()).get(key);
 
 /** `deed` is such as "patch workloads/scale". Without an answer reading is tried, so that the screen can say why it fails. */
-const may = (deed, namespace = "", name = "") => once(`${deed} ${namespace}/${name}`, () => {
+const may = (deed, namespace = "", name = "") => once(`${deed} ${namespace}/${name}`, async () => {
   const [verb, resource, subresource = ""] = deed.split(/[ /]/);
+  if (isGuest) return deed === DRAFTING || (READS.has(verb) && !NOT_FOR_GUESTS.has(deed));
   const spec = { resourceAttributes: { verb, group: GROUPS[resource] ?? "veil.dev", resource, subresource, namespace, name } };
   const body = JSON.stringify({ apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectAccessReview", spec });
   return ask(REVIEWS, { method: "POST", body }).then(({ status }) => status.allowed, () => READS.has(verb));
 });
 
-/** The namespaces in which the user may do that; `[""]` for all. */
-const where = async (deed) => {
-  if (await may(deed)) return [""];
-  const names = await once("namespaces", () => ask(`${API}/overview`).then(({ namespaces }) => namespaces, () => []));
-  const answers = await Promise.all(names.map((name) => may(deed, name)));
-  return names.filter((_, index) => answers[index]);
+/** A role may hide its own namespace. Its user is offered the lists, which the node narrows. */
+const maySomewhere = async (deed) => {
+  if (await may(deed)) return true;
+  const namespaces = await once("namespaces", () => ask(`${API}/namespaces?permitted=true`).then(({ items }) => items, () => []));
+  for (const { metadata } of namespaces) if (await may(deed, metadata.name)) return true;
+  return !namespaces.length && deed.startsWith("watch ") && may("watch nodes");
 };
 
 const useReviewed = (find, question) => {
@@ -49,13 +57,4 @@ const each = async (deeds, decide) => ({ known: true, ...Object.fromEntries(awai
 export const useRights = (deeds, namespace, name) => useReviewed(() => each(deeds, (deed) => may(deed, namespace, name)), [deeds, namespace, name]) ?? {};
 
 /** The same for at least one namespace. */
-export const useRightsSomewhere = (deeds) => useReviewed(() => each(deeds, async (deed) => (await where(deed)).length > 0), deeds) ?? {};
-
-const OF_CLUSTER = new Set(["nodes", "namespaces", "keyepochs", "placements"]);
-
-/** All objects of a kind that the user may watch, as `useObjects` gives them. `partly`: some are hidden from the user. */
-export const useAll = (plural) => {
-  const deed = `watch ${plural}`, root = GROUPS[plural] === "" ? "/api/v1" : API;
-  const places = useReviewed(async () => (OF_CLUSTER.has(plural) && !(await may(deed)) ? [] : where(deed)), plural);
-  return Object.assign(useObjects(places?.map((name) => `${root}${name && `/namespaces/${name}`}/${plural}`)), { partly: places?.[0] !== "" });
-};
+export const useRightsSomewhere = (deeds) => useReviewed(() => each(deeds, maySomewhere), deeds) ?? {};

@@ -2,7 +2,7 @@
 import htm from "./vendor/htm.js";
 import { useEffect, useState } from "./vendor/hooks.js";
 import { createElement, render } from "./vendor/preact.js";
-import { joined, nothing, take } from "./changes.js";
+import { nothing, take } from "./changes.js";
 import { follow } from "./live.js";
 import { ask } from "./session.js";
 import { markOf, stateWords } from "./words.js";
@@ -16,23 +16,25 @@ const TOGETHER_MS = 100;
 
 export const API = "/apis/veil.dev/v1alpha1";
 
-/** What is at one path or several, as it changes: `{objects, list, whole, away, since}`. Without any it is not whole yet. */
-export const useObjects = (paths) => {
+/** What is at `path`, as it changes: `{objects, list, whole, away, since}`. Without a path it is not whole yet. */
+export const useObjects = (path) => {
   const [seen, setSeen] = useState(() => ({ ...nothing(), list: [] }));
   useEffect(() => {
-    if (!paths) return;
-    const all = [paths].flat(), states = all.map(nothing);
+    if (!path) return;
+    const state = nothing();
     let due = 0, frame = 0, shown = -TOGETHER_MS;
-    const show = () => ((due = 0), (shown = performance.now()), setSeen(joined(states)));
-    const ends = all.map((path, index) => follow(path, (lines) => {
-      for (const line of lines) take(states[index], line);
+    const show = () => ((due = 0), (shown = performance.now()), setSeen({ ...state, list: [...state.objects.values()] }));
+    const end = follow(path, (lines) => {
+      for (const line of lines) take(state, line);
       due ||= setTimeout(() => (frame = requestAnimationFrame(show)), shown + TOGETHER_MS - performance.now());
-    }));
-    if (!all.length) show();
-    return () => (clearTimeout(due), cancelAnimationFrame(frame), ends.forEach((end) => end()));
-  }, [JSON.stringify(paths)]);
+    });
+    return () => (clearTimeout(due), cancelAnimationFrame(frame), end());
+  }, [path]);
   return seen;
 };
+
+/** All objects of a kind that the user may watch. */
+export const useAll = (plural) => useObjects(`${plural === "events" ? "/api/v1" : API}/${plural}?permitted=true`);
 
 /**
  * What cannot be watched, asked for now and then: `{answer, problem, unserved, again}`. The last answer stays while there is a

@@ -5,9 +5,9 @@ from collections.abc import Callable
 
 from veil.chain.client import RegistryChain
 from veil.chain.organisations.council import Council
-from veil.chain.records import organisation_role, role_address
+from veil.chain.records import Right, organisation_role, role_address
 from veil.config import NodeSettings
-from veil.errors import Forbidden, Unavailable, Untrusted
+from veil.errors import Forbidden, Untrusted, VeilError
 from veil.founding import report as parts
 from veil.founding.answers import members_answers, read_answers
 from veil.founding.approval import GAINS, approve_heard, cluster_at, invitation_fields, requests_of
@@ -17,6 +17,7 @@ from veil.node.epochs.consent_files import ConsentFiles
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Clock, Obj
+from veil.wire.objects import namespace_id
 
 KEPT_S = 4.0
 """How long one report answers all users. Making it costs calls to the chain."""
@@ -73,6 +74,7 @@ class ClusterOverview:
         answers, terms = read_answers(self._directory), ConsentFiles(self._directory).membership()
         report = parts.empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
         report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
+        report["rights"] = {one["metadata"]["name"]: self._rights(one) for one in self._store.list("Namespace")}
         parts.add_members(report, self._projection)
         parts.add_keys(report, self._store.list("KeyEpoch"))
         try:
@@ -82,7 +84,7 @@ class ClusterOverview:
                 parts.add_survival(report)
                 if (address := self._projection.council()) is not None:
                     await self._add_invitations(report, Council(self._chain, address))
-        except (Unavailable, TimeoutError):
+        except (VeilError, OSError):
             report["next"].append(CHAIN_SILENT)
         return report | {"advice": parts.advice_for(report) + [TWO_ORGANISATIONS] * (len(report["organisations"]) == 2)}
 
@@ -96,6 +98,13 @@ class ClusterOverview:
             more = {"gains": GAINS[one.kind], "awaits": awaited, "awaitsThisNode": is_own}
             report["invitations"].append(invitation_fields(one) | more)
             report["next"].remove(parts.invitation_step(report, one))
+
+    def _rights(self, namespace: Obj) -> Obj:
+        """Returns the accounts by the registry, which also has the rights that no manifest gave."""
+        owner = namespace.get("status", {}).get("owner", "")
+        given = self._projection.rights_given(namespace_id(namespace["metadata"]["name"]), owner)
+        named = {"editors": Right.WRITE, "viewers": Right.VIEW}
+        return {name: [account for account in given if given[account] & right] for name, right in named.items()}
 
     def _accounts(self) -> dict[str, str]:
         """Returns the name of the organisation for each address that stands for one, in small letters."""

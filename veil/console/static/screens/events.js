@@ -1,6 +1,5 @@
-import { useAll } from "../rights.js";
 import { useFilter } from "../table.js";
-import { Away, Command, Go, html, List, useMemo } from "../ui.js";
+import { Away, Command, Go, html, List, useAll, useMemo } from "../ui.js";
 import { age, eventWords, markOf, plain, subjectOf, together } from "../words.js";
 
 const SHOWN_MAX = 200, OF_ONE_MAX = 20;

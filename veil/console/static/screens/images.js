@@ -8,7 +8,7 @@ const NO_CHANGE = { allow: [], refuse: [], every: false };
 const sentence = (count) => (count ? `Only ${count === 1 ? "this image" : `these ${count} images`} may run. Every node refuses others.` : "Every image may run.");
 
 /** Which images may run, and a draft of a change of that. */
-export const Images = ({ policy }) => {
+export const Images = ({ policy, drafts }) => {
   const { allowed, manifests = [] } = policy.spec.images;
   const [change, setChange] = useState(NO_CHANGE), [problem, setProblem] = useState(""), form = useRef();
   const wanted = allowedAfter(manifests, change), empties = !wanted.length && !change.every;
@@ -24,9 +24,9 @@ export const Images = ({ policy }) => {
   };
   return html`<section class="card"><h2>Images</h2>
     <p>${allowed === "Listed" && !manifests.length ? "Only listed images may run. The list is not on this node yet." : sentence(manifests.length)}</p>
-    <ul class="plain">${manifests.filter((one) => !less.includes(one)).map((one) => html`<li key=${one}><code>${one}</code> <button onClick=${() => edit({ ...change, refuse: [...change.refuse, one] })} aria-label=${`Refuse ${one}`}>Refuse</button></li>`)}</ul>
-    <form class="say" ref=${form} onSubmit=${add}><input name="image" aria-label="Image by its digest" placeholder="registry.example.org/app:1.2@sha256:…" autocomplete="off" spellcheck=${false} /><button>Allow</button>
-      ${manifests.length > 0 && html`<button type="button" onClick=${() => edit({ every: true })}>Allow every image</button>`}</form>
+    <ul class="plain">${manifests.filter((one) => !less.includes(one)).map((one) => html`<li key=${one}><code>${one}</code> ${drafts && html`<button onClick=${() => edit({ ...change, refuse: [...change.refuse, one] })} aria-label=${`Refuse ${one}`}>Refuse</button>`}</li>`)}</ul>
+    ${drafts && html`<form class="say" ref=${form} onSubmit=${add}><input name="image" aria-label="Image by its digest" placeholder="registry.example.org/app:1.2@sha256:…" autocomplete="off" spellcheck=${false} /><button>Allow</button>
+      ${manifests.length > 0 && html`<button type="button" onClick=${() => edit({ every: true })}>Allow every image</button>`}</form>`}
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}
     ${isDraft && html`<h3>Your draft</h3><p>${empties ? "An empty list allows every image. To do that, choose “Allow every image”." : sentence(wanted.length)}</p>
       <ul class="plain">${more.map((one) => html`<li key=${one}><code class="more">${one}</code></li>`)}${less.map((one) => html`<li key=${one}><code class="less">${one}</code></li>`)}</ul>`}

@@ -1,5 +1,4 @@
-import { useAll } from "../rights.js";
-import { API, Away, Command, Facts, html, Sentence, useAnswer } from "../ui.js";
+import { API, Away, Command, Facts, html, Sentence, useAll, useAnswer } from "../ui.js";
 import { conditionOf, counted, markOf, ownNode, plain, saying } from "../words.js";
 
 const TITLES = { Active: "Keys in use", Next: "Next keys", Later: "Later keys" };

@@ -1,6 +1,5 @@
-import { useAll } from "../rights.js";
 import { useFilter } from "../table.js";
-import { API, Away, Command, Facts, Go, html, List, Mark, Sentence, useAnswer } from "../ui.js";
+import { API, Away, Command, Facts, Go, html, List, Mark, Sentence, useAll, useAnswer } from "../ui.js";
 import { age, labelsOf, markOf, plain, saying, whose } from "../words.js";
 
 const organisationOf = ({ status }, cluster) => status.organisationName || whose(cluster, status.operator);

@@ -1,8 +1,8 @@
 /** The first screen: whether all is well, and who has to act. */
-import { useAll, useRights } from "../rights.js";
+import { useRights } from "../rights.js";
 import { isKnown, ofClaims, ofCluster, ofDatasets, ofNodes, ofUnready, ofWorkloads } from "../troubles.js";
-import { API, Command, Go, html, Problem, Sentence, useAnswer, useState } from "../ui.js";
-import { capital, counted, fares } from "../words.js";
+import { API, Command, Go, html, Problem, Sentence, useAll, useAnswer, useState } from "../ui.js";
+import { capital, counted, fares, ownNode } from "../words.js";
 import { Joiner } from "./joiner.js";
 import { KeysLast } from "./keys.js";
 
@@ -18,18 +18,18 @@ const Survives = ({ of: { spareMachines, survives, advice } }) => html`<${Tile} 
   <p class="figure">${spareMachines ? `${counted(spareMachines, "lost machine")}` : "No lost machine yet"}</p>
   ${[...(spareMachines ? ["changes and placements go on meanwhile"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
 
-export const Overview = ({ words }) => {
+const Report = ({ words, may }) => {
   const watched = ["nodes", "workloads", "persistentvolumeclaims", "gitsources", "ingresses"].map(useAll), [nodes, workloads, claims, sources, sites] = watched.map(({ list }) => list);
-  const may = useRights({ datasets: "list datasets", approve: "create invitations/approval" }), [done, setDone] = useState(""), [most, setMost] = useState(SHOWN_MAX);
+  const [done, setDone] = useState(""), [most, setMost] = useState(SHOWN_MAX);
   const overview = useAnswer(`${API}/overview`), datasets = useAnswer(may.datasets && `${API}/datasets`), cluster = overview.answer;
   const joiners = cluster?.invitations ?? [], troubles = [
     ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims),
     ...ofWorkloads(workloads, words), ...ofUnready(sources, "Git source", "sources", words), ...ofUnready(sites, "Site", "", words),
   ];
   const count = joiners.length + troubles.length, away = watched.find((one) => one.away)?.away || (!overview.unserved && overview.problem);
-  const isRead = may.known && watched.every(({ whole }) => whole) && [overview, ...(may.datasets ? [datasets] : [])].every(({ answer, problem }) => answer || problem);
+  const isRead = watched.every(({ whole }) => whole) && [overview, ...(may.datasets ? [datasets] : [])].every(({ answer, problem }) => answer || problem);
   const [mark, verdict] = away ? ["bad", "The state is not known"] : !isRead ? ["over", "Reading…"] : count ? ["wait", `${counted(count, "thing")} need${count > 1 ? "" : "s"} attention`]
-    : ["good", cluster && !watched.some(({ partly }) => partly) ? "All is well" : "All that you may see is well"];
+    : ["good", cluster && may.all && ownNode(nodes) ? "All is well" : "All that you may see is well"];
   const own = workloads.filter(isKnown), members = nodes.filter(({ status }) => ["Active", "Cordoned"].includes(status.phase));
   return html`<h1>Overview${cluster?.cluster && html` <span class="note">of ${cluster.cluster}</span>`}</h1>
     <p role="status" class=${`verdict ${mark}`}>${verdict}</p><${Problem} text=${away} /><p role="status">${done}</p>
@@ -45,4 +45,10 @@ export const Overview = ({ words }) => {
       ${troubles.slice(0, most).map((one) => html`<${Trouble} ...${one} />`)}</ul>
       ${troubles.length > most && html`<button onClick=${() => setMost(Infinity)}>Show ${troubles.length - most} more</button>`}`}
     <${Command}>veil status; veil doctor<//>`;
+};
+
+export const Overview = ({ words, about }) => {
+  const may = useRights({ any: "watch nodes", all: "watch workloads", datasets: "list datasets", approve: "create invitations/approval" });
+  if (may.any) return html`<${Report} words=${words} may=${may} />`;
+  return html`<h1>Overview</h1><p role="status">${may.known ? `You have no role yet. Ask an administrator of your organisation to give ${about.user || "you"} one.` : "Reading…"}</p>`;
 };

@@ -1,8 +1,8 @@
-import { useAll, useRights } from "../rights.js";
+import { useRights } from "../rights.js";
 import { ask } from "../session.js";
 import { checksOf, PARTIES, sealsMarks, withInstances } from "../steps.js";
 import { Table, useFilter } from "../table.js";
-import { API, Away, Command, Facts, html, List, useEffect, useMemo, usePolled, useState } from "../ui.js";
+import { API, Away, Command, Facts, html, List, useAll, useEffect, useMemo, usePolled, useState } from "../ui.js";
 
 const SIGNS = { ok: "✓", lie: "✗ a lie:", missing: "missing:", skipped: "skipped:" };
 

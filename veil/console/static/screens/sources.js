@@ -1,8 +1,8 @@
 import { conditionOf, markOf, plain } from "../words.js";
-import { useAll, useRights } from "../rights.js";
+import { useRights } from "../rights.js";
 import { ask } from "../session.js";
 import { Table, useFilter } from "../table.js";
-import { API, Away, Command, Facts, html, Mark, useObjects, useState } from "../ui.js";
+import { API, Away, Command, Facts, html, Mark, useAll, useObjects, useState } from "../ui.js";
 import { Happened } from "./events.js";
 
 const follows = ({ spec }) => Object.values(spec.ref ?? {}).join(", ");

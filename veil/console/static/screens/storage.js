@@ -1,9 +1,9 @@
 /** Claims, their backups, and restoring one. */
 import { Action } from "../action.js";
-import { useAll, useRights } from "../rights.js";
+import { useRights } from "../rights.js";
 import { ask } from "../session.js";
 import { useFilter } from "../table.js";
-import { API, Away, Command, Facts, Go, html, List, Problem, Sentence, useAnswer, useState } from "../ui.js";
+import { API, Away, Command, Facts, Go, html, List, Problem, Sentence, useAll, useAnswer, useState } from "../ui.js";
 import { age, moment, size } from "../words.js";
 
 const LOOK_MS = 1000;
@@ -25,11 +25,11 @@ const Restore = ({ name, copy, path, again }) => {
   const restore = ({ anyway }) => ask(`${path}/restore?at=${encodeURIComponent(copy.id)}&confirm=${Boolean(anyway)}`, { method: "POST", body: "{}" }).then(again, (refusal) => {
     if (refusal.reason !== "RestoreNeedsConfirmation") throw refusal;
     setDoubted(true);
-    throw new Error(refusal.message.replace(/ \([^()]*`--yes`.*\)$/, ""));
+    throw new Error(refusal.message.replace(/, so nothing was changed.*/, ""));
   });
   return html`<${Action} destroys label="Restore" title=${`Replace the data of ${name}?`} confirmBy=${name} run=${restore} closed=${() => setDoubted(false)}>
     <p>It gets the data of ${moment(copy.time)}, without what was written since. Its programs restart.</p>
-    <p>Its node keeps the present data aside for seven days. If that node is down, the claim moves to another.</p>
+    <p>Its node keeps the present data aside for seven days. If that node is down, the claim moves to another, and the replica's other claims are restored with it.</p>
     ${doubted && html`<label><input type="checkbox" name="anyway" required /> Restore it anyway</label>`}<//>`;
 };
 

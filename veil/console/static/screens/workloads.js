@@ -1,6 +1,6 @@
-import { useAll, useRightsSomewhere } from "../rights.js";
+import { useRightsSomewhere } from "../rights.js";
 import { Table, useFilter } from "../table.js";
-import { Away, Command, Go, html, Mark } from "../ui.js";
+import { Away, Command, Go, html, Mark, useAll } from "../ui.js";
 import { age, fares, plain, readiness, tally } from "../words.js";
 import { Workload } from "./workload.js";
 
