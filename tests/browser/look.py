@@ -8,14 +8,14 @@ import asyncio
 import subprocess
 import sys
 import tempfile
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from shutil import which
 from typing import Any
 
-from playwright.async_api import async_playwright
+from playwright.async_api import async_playwright, expect
 
 from tests.browser.sample import IMAGE, Entrance, sample_node
 from tests.doubles.api import FakeNode
@@ -48,7 +48,7 @@ SCREENS = {
 }
 LOOKS = {"light": ((1200, 800), "light"), "dark": ((1200, 800), "dark"), "narrow": ((390, 800), "light")}
 NOWHERE_ELSE = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
-DRAWN_MS = 500
+DRAWN_MS = 1500
 
 PICTURES = Path(__file__).parents[2] / "docs" / "how-to" / "pictures"
 IN_DOCS = {"overview": 560, "workload": 700, "round": 800, "policy": 800}
@@ -89,10 +89,24 @@ async def sample_console(directory: Path, **sources: Any) -> AsyncIterator[Sampl
         await home.close()
 
 
-async def enter(page: Any, address: str) -> None:
+async def enter(page: Any, address: str, where: str = "overview") -> None:
     """Until the page has read the address, which is another one then."""
+    await page.goto("about:blank")
     await page.goto(address)
     await page.get_by_role("navigation").wait_for()
+    await page.evaluate("(where) => { location.hash = where }", where)
+
+
+async def confirm(page: Any, action: str, fields: Mapping[str, str] = {}) -> None:
+    """Presses the first button of an action, fills in its question by the fields' labels, and waits until it is done."""
+    await page.get_by_role("button", name=action, exact=True).first.click()
+    question = page.get_by_role("dialog")
+    await question.wait_for()
+    for label, text in fields.items():
+        await question.get_by_label(label).fill(text)
+    await question.locator("select:invalid").wait_for(state="detached")
+    await question.get_by_role("button", name=action).click()
+    await expect(question).to_have_text([])
 
 
 async def go(page: Any, screen: str) -> None:

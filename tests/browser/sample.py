@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
-from tests.unit.node.backups.home import BackupHome
+from tests.unit.node.backups.home import OLD, BackupHome
 from veil import __version__
 from veil.access.users import Credential, Grant, User
 from veil.config import NodeSettings
@@ -19,12 +19,13 @@ from veil.datasets.site import DatasetFiles
 from veil.errors import Forbidden
 from veil.founding.approval import GAINS
 from veil.founding.report import add_keys, add_survival, empty_report
+from veil.identity import Identity, peer_id_text
 from veil.node.overview.datasets import ServedDatasets
 from veil.objects.assemble import API_VERSION
 from veil.types import Obj, SystemClock, rfc3339
 from veil.wire.peers.use import ContainerFigures, InstanceUse
 
-PEERS = {name: f"12D3KooW{letter * 44}" for name, letter in (("berlin", "b"), ("paris", "p"), ("oslo", "o"), ("lisbon", "l"))}
+PEERS = {name: peer_id_text(Identity.generate().peer_id) for name in ("berlin", "oslo", "lisbon")} | {"paris": peer_id_text(OLD)}
 OPERATORS = {"berlin": "0x" + "b1" * 20, "paris": "0x" + "9a" * 20, "oslo": "0x" + "05" * 20, "lisbon": "0x" + "15" * 20}
 ORGANISATIONS = {"berlin": "clinic", "paris": "lab", "oslo": "city", "lisbon": "port"}
 IMAGE = "registry.example.org/shop/web:2.4@sha256:" + "3f" * 32
@@ -312,9 +313,8 @@ async def sample_node(directory: Path, home: BackupHome, **sources: Any) -> Fake
     node.give(backups=home.backups, authenticators=(Roles(),), **sources)
     home.lasts_s = dict.fromkeys(("list", "copy", "restore"), 0.0)
     await home.claim()
-    backup = {"every": "daily", "keep": 7, "newestCopyTime": ago(4 * 3600)}
-    claim = home.store.get("PersistentVolumeClaim", "default", "files")
-    node.store.put({**claim, "status": {"phase": "Bound", "veilNode": "paris", "veilBackup": backup}})
+    for stored in (*home.store.list("PersistentVolumeClaim"), *home.store.list("ConfigMap")):
+        node.store.put(stored)
     for obj in objects():
         node.store.put(obj)
     node.auditor.reports = {f"7-{10 + number}-0": REPORT for number in range(3)}

@@ -67,7 +67,8 @@ def page(browser: Any, address: str) -> Iterator[Any]:
     tab.on("pageerror", lambda error: wrong.append(str(error)))
     tab.on("console", lambda said: said.type == "error" and "status of 401" not in said.text and wrong.append(said.text))
     tab.goto(address)
-    expect(tab.get_by_role("heading", name="Workloads")).to_be_visible()
+    expect(tab.get_by_role("region", name="The keys last")).to_be_visible()
+    tab.get_by_role("link", name="Workloads", exact=True).click()
     yield tab
     context.close()
     assert not wrong
@@ -141,7 +142,7 @@ def _break_it(page: Any) -> None:
     expect(text).to_have_value(re.compile("memory: 32Mi"))
     text.fill(text.input_value().replace("32Mi", "200Gi"))
     _apply(page)
-    why = page.locator(".reason", has_text="NoNodeFits")
+    why = page.locator(".reason", has_text="No node has room")
     expect(why).to_contain_text("Ask for less, make room, or add a node", timeout=PLACED_MS)
     expect(page.get_by_role("gridcell", name="Running")).to_have_count(2)
 
@@ -219,7 +220,7 @@ def test_other_pages_get_nothing(cluster: Cluster, browser: Any, address: str) -
     context = browser.new_context()
     page = context.new_page()
     page.goto(address)
-    expect(page.get_by_role("heading", name="Workloads")).to_be_visible()
+    expect(page.get_by_role("heading", name="Overview")).to_be_visible()
     _Published.console = console
     with ThreadingHTTPServer(("127.0.0.1", 0), _Published) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -60,7 +60,8 @@ def add_to(router: web.UrlDispatcher, node_of: Callable[[web.Request], Upstream]
             try:
                 return web.json_response(await work(_WorkloadRequest(request, node, **request.match_info)))
             except VeilError as error:
-                return refusal(next(code for kind, code in _CODES.items() if isinstance(error, kind)), str(error))
+                code = next(code for kind, code in _CODES.items() if isinstance(error, kind))
+                return refusal(code, f"{error.message} ({error.hint})" if error.hint else error.message)
             except FAILURES as error:
                 return refusal(503, node.away(error).message)
 

@@ -7,7 +7,8 @@ import { addText, endText, forget, LINES_MAX, noLines } from "../../../veil/cons
 import { checksOf, PARTIES, sealsMarks, STEPS, withInstances } from "../../../veil/console/static/steps.js";
 import { allowedAfter, differences, says } from "../../../veil/console/static/policy_words.js";
 import { tokenFor, tokensIn } from "../../../veil/console/static/tokens.js";
-import { age, fares, labelsOf, ownNode, reasons, shortImage, subjectOf, tally, together, used } from "../../../veil/console/static/words.js";
+import { ofClaims, ofNodes, ofWorkloads } from "../../../veil/console/static/troubles.js";
+import { age, fares, labelsOf, ownNode, reasons, shortImage, subjectOf, tally, together, used, visibly } from "../../../veil/console/static/words.js";
 
 const object = (name, more = {}) => ({ metadata: { name, namespace: "default" }, ...more });
 const told = (state, ...lines) => lines.reduce((before, [type, name, more]) => take(before, { type, object: object(name, more) }), state);
@@ -142,3 +143,15 @@ test("ages are as `veil get` has them", () => {
   assert.deepEqual([30, 200, 3 * 3600, 50 * 3600, -5].map((seconds) => age("2026-12-23T10:00:00Z", at + seconds * 1000)), ["30s", "3m", "3h", "2d", "0s"]);
   assert.equal(age(undefined), "");
 });
+
+const having = (name, ...conditions) => object(name, { status: { conditions: conditions.map(([type, status, reason]) => ({ type, status, reason })) } });
+
+test("a stuck rollout and failing backups need a person; another organisation's workload and a cordon do not", () => {
+  const stuck = having("stuck", ["Available", "True"], ["Progressing", "False", "ImageUnavailable"]);
+  const found = ofWorkloads([stuck, having("well", ["Available", "True"]), having("theirs", ["Available", "Unknown", "Withheld"])], {});
+  assert.deepEqual(found.map(({ what, detail }) => [what, detail]), [["Workload stuck runs, but its last change waits", "Image unavailable"]]);
+  assert.deepEqual(ofClaims([object("a"), object("b", { status: { veilBackup: { failing: true } } })]).map(({ to }) => to), [["storage", "default", "b"]]);
+  assert.deepEqual(ofNodes([having("own", ["Registered", "True"], ["Eligible", "False", "Cordoned"])], {}), []);
+});
+
+test("an approver sees the characters that would reorder a command", () => assert.equal(visibly("é\u202e\n"), "é\\u{202e}\\u{a}"));

@@ -67,7 +67,8 @@ class ClusterOverview:
             fields = await approve_heard(cluster, await requests_of(cluster.council, name), words)
         except Untrusted as error:
             raise Forbidden(error.message, hint=error.hint) from error
-        self._kept = None
+        async with self._making:  # a report that is being made may lack the vote
+            self._kept = None
         return fields
 
     async def _make(self) -> Obj:

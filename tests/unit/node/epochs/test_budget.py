@@ -85,6 +85,8 @@ def test_it_is_told_a_month_ahead_at_the_last_weeks_pace(journal: Journal) -> No
     assert budget_of(journal, 37, day=6).verdict.well
     assert budget_of(journal, 36, day=6).verdict.message.endswith("the rest lasts 29 days")
     assert budget_of(journal, 36, day=8).verdict.well
+    assert budget_of(journal, 36, day=6).outlook() == {"left": 29, "allowed": 36, "days": 29}
+    assert budget_of(journal, 36, 10, day=8).outlook() == {"left": 3, "allowed": 10, "days": None}
 
 
 def test_the_candidate_with_most_decisions_counts(journal: Journal) -> None:

@@ -5,6 +5,7 @@ import { API, Command, Go, html, Problem, Sentence, useAll, useAnswer, useState 
 import { capital, counted, fares, ownNode } from "../words.js";
 import { Joiner } from "./joiner.js";
 import { KeysLast } from "./keys.js";
+import { CLAIMS } from "./storage.js";
 
 const SHOWN_MAX = 12;
 
@@ -15,19 +16,19 @@ const Trouble = ({ who, what, detail, todo, to }) => html`<li><span class="who">
 const Tile = ({ title, children }) => html`<section class="card" aria-label=${title}><h2>${title}</h2>${children}</section>`;
 
 const Survives = ({ of: { spareMachines, survives, advice } }) => html`<${Tile} title="The cluster survives">
-  <p class="figure">${spareMachines ? `${counted(spareMachines, "lost machine")}` : "No lost machine yet"}</p>
-  ${[...(spareMachines ? ["changes and placements go on meanwhile"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
+  <p class="figure">${spareMachines ? `Losing ${counted(spareMachines, "machine")}` : "No loss yet"}</p>
+  ${[...(spareMachines ? ["changes and placements then go on. Machines that are off now count"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
 
 const Report = ({ words, may }) => {
-  const watched = ["nodes", "workloads", "persistentvolumeclaims", "gitsources", "ingresses"].map(useAll), [nodes, workloads, claims, sources, sites] = watched.map(({ list }) => list);
+  const watched = ["nodes", "workloads", "gitsources", "ingresses"].map(useAll), [nodes, workloads, sources, sites] = watched.map(({ list }) => list);
   const [done, setDone] = useState(""), [most, setMost] = useState(SHOWN_MAX);
-  const overview = useAnswer(`${API}/overview`), datasets = useAnswer(may.datasets && `${API}/datasets`), cluster = overview.answer;
+  const claims = useAnswer(CLAIMS), overview = useAnswer(`${API}/overview`), datasets = useAnswer(may.datasets && `${API}/datasets`), cluster = overview.answer;
   const joiners = cluster?.invitations ?? [], troubles = [
-    ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims),
+    ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims.answer?.items ?? []),
     ...ofWorkloads(workloads, words), ...ofUnready(sources, "Git source", "sources", words), ...ofUnready(sites, "Site", "", words),
   ];
   const count = joiners.length + troubles.length, away = watched.find((one) => one.away)?.away || (!overview.unserved && overview.problem);
-  const isRead = watched.every(({ whole }) => whole) && [overview, ...(may.datasets ? [datasets] : [])].every(({ answer, problem }) => answer || problem);
+  const isRead = watched.every(({ whole }) => whole) && [overview, claims, ...(may.datasets ? [datasets] : [])].every(({ answer, problem }) => answer || problem);
   const [mark, verdict] = away ? ["bad", "The state is not known"] : !isRead ? ["over", "Reading…"] : count ? ["wait", `${counted(count, "thing")} need${count > 1 ? "" : "s"} attention`]
     : ["good", cluster && may.all && ownNode(nodes) ? "All is well" : "All that you may see is well"];
   const own = workloads.filter(isKnown), members = nodes.filter(({ status }) => ["Active", "Cordoned"].includes(status.phase));

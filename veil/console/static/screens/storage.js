@@ -3,8 +3,11 @@ import { Action } from "../action.js";
 import { useRights } from "../rights.js";
 import { ask } from "../session.js";
 import { useFilter } from "../table.js";
-import { API, Away, Command, Facts, Go, html, List, Problem, Sentence, useAll, useAnswer, useState } from "../ui.js";
+import { API, Away, Command, Facts, Go, html, List, Problem, Sentence, useAnswer, useState } from "../ui.js";
 import { age, moment, size } from "../words.js";
+
+/** A watch would miss the state of backups, which the node works out for each answer. */
+export const CLAIMS = `${API}/persistentvolumeclaims?permitted=true`;
 
 const LOOK_MS = 1000;
 const DEEDS = { list: "get persistentvolumeclaims/copies", copy: "create persistentvolumeclaims/copies", restore: "create persistentvolumeclaims/restore", cancel: "delete persistentvolumeclaims/restore" };
@@ -76,9 +79,10 @@ const COLUMNS = {
 };
 
 export const Storage = ({ rest: [namespace, name] }) => {
-  const claims = useAll("persistentvolumeclaims"), one = claims.objects.get(`${namespace}/${name}`);
-  const [filter, found] = useFilter(claims.list.filter(sizeOf), "claims", (claim) => `${claim.metadata.namespace}/${claim.metadata.name} ${nodeOf(claim)}`);
-  if (name) return html`<h1>${namespace}/${name}</h1><${Away} of=${claims} />${one ? html`<${Claim} of=${one} />` : claims.whole && html`<p role="status">There is no such claim.</p>`}`;
-  return html`<h1>Storage</h1><${Away} of=${claims} /><div class="bar">${filter}</div><${List} label="Claims" columns=${COLUMNS} rows=${found} />
+  const { answer, problem } = useAnswer(CLAIMS), claims = answer?.items ?? [], one = claims.find(({ metadata }) => metadata.namespace === namespace && metadata.name === name);
+  const state = html`<${Away} of=${{ whole: answer && !problem, away: problem }} />`;
+  const [filter, found] = useFilter(claims.filter(sizeOf), "claims", (claim) => `${claim.metadata.namespace}/${claim.metadata.name} ${nodeOf(claim)}`);
+  if (name) return html`<h1>${namespace}/${name}</h1>${state}${one ? html`<${Claim} of=${one} />` : answer && html`<p role="status">There is no such claim.</p>`}`;
+  return html`<h1>Storage</h1>${state}<div class="bar">${filter}</div><${List} label="Claims" columns=${COLUMNS} rows=${found} />
     <${Command}>veil get pvc -A<//>`;
 };

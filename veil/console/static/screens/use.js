@@ -1,16 +1,16 @@
 /** Plots what a workload's replicas use together. Nodes keep no history, so a plot begins when its page opens. */
 import { html, useEffect, useState } from "../ui.js";
-import { size, usedTogether } from "../words.js";
+import { age, size, usedTogether } from "../words.js";
 
-const SHOWN_MS = 3_600_000, LEAST_MS = 60_000;
+const SHOWN_MS = 3_600_000;
 
 const Plot = ({ title, samples, figure, words }) => {
-  const last = samples.at(-1), most = Math.max(...samples.map((one) => one[figure])), span = Math.max(LEAST_MS, last.at - samples[0].at);
-  const points = samples.map((one) => [100 - (100 * (last.at - one.at)) / span, 100 - (85 * one[figure]) / (most || 1)]);
-  return html`<section class="card"><h3>${title}</h3><p class="figure">${words(last[figure])} <span class="note">at most ${words(most)}</span></p>
+  const last = samples.at(-1), most = Math.max(...samples.map((one) => one[figure])), span = Math.max(1000, last.at - samples[0].at);
+  const points = samples.map((one) => [100 - (100 * (last.at - one.at)) / span, 100 - (85 * one[figure]) / (most || 1)]), first = [0, points[0][1]];
+  return html`<section class="card"><h3>${title}</h3><p class="figure">${words(last[figure])}</p><p class="note">peak ${words(most)}</p>
     <svg class="plot" viewBox="0 0 100 100" preserveAspectRatio="none" role="img" aria-label=${`${title} over time`}>
-      <polygon points=${[[points[0][0], 100], ...points, [100, 100]].join(" ")} /><polyline points=${[points[0], ...points].join(" ")} /></svg>
-    <p class="axis note"><span>${Math.round(span / 60_000)} min ago</span><span>now</span></p></section>`;
+      <polygon points=${[[0, 100], first, ...points, [100, 100]].join(" ")} /><polyline points=${[first, ...points].join(" ")} /></svg>
+    <p class="axis note"><span>${age(new Date(last.at - span).toISOString(), last.at)} ago</span><span>now</span></p></section>`;
 };
 
 export const Use = ({ metrics }) => {

@@ -59,7 +59,7 @@ export const Workload = ({ namespace, name, go, words }) => {
   const select = `labelSelector=${encodeURIComponent(`veil.dev/workload=${name}`)}`, here = `${API}/namespaces/${namespace}`;
   const may = useRights(ON_IT, namespace, name), around = useRights(AROUND, namespace), [done, setDone] = useState("");
   const workloads = useObjects(`${here}/workloads?fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}`), [workload] = workloads.list;
-  const instances = useObjects(around.instances && `${here}/instances?${select}`), events = useObjects(around.events && `/api/v1/namespaces/${namespace}/events?${select}`);
+  const instances = useObjects(around.instances !== false && `${here}/instances?${select}`), events = useObjects(around.events && `/api/v1/namespaces/${namespace}/events?${select}`);
   const { answer: related, problem } = useAnswer(workload && around.known && `/workload/${namespace}/${name}?kinds=${RELATED.filter((plural) => around[plural])}`);
   const metrics = usePolled(workload && `/apis/metrics.k8s.io/v1beta1/namespaces/${namespace}/pods?${select}`), rounds = usePolled(workload && `${here}/workloads/${name}/rounds`);
   const waiting = useMemo(() => reasons(instances.list), [instances]), state = workload && fares(workload);
@@ -74,7 +74,7 @@ export const Workload = ({ namespace, name, go, words }) => {
     <p role="status">${done}</p><${Problem} text=${!workloads.away && problem} />
     ${waiting.map((found) => html`<${Why} key=${found.reason} found=${found} words=${words} />`)}
     ${related && html`<${Related} of=${related} />`}
-    ${around.instances && html`<h2>Instances</h2>${instances.list.length > FILTERED_FROM && html`<div class="bar">${filter}</div>`}
+    ${around.instances !== false && html`<h2>Instances</h2>${instances.list.length > FILTERED_FROM && html`<div class="bar">${filter}</div>`}
       <${Table} label="Instances" columns=${instanceColumns(used(metrics), around)} rows=${found} open=${around.log ? ({ metadata }) => go("logs", namespace, metadata.name) : null} empty=${instances.whole && "no instance"} />`}
     <${Use} metrics=${metrics} />
     ${rounds.length > 0 && html`<h2>Searches for a node</h2><${List} label="Searches for a node" columns=${ROUNDS} rows=${rounds.slice(0, ROUNDS_SHOWN)} />`}
