@@ -1,0 +1,46 @@
+"""Changes and merges the records of roles, so that nodes end with the same ones in whatever order they hear of them.
+
+Of two records with one name the later creation wins. Within one creation a deletion beats every change, also a later one by a
+node that had not heard of it. Otherwise the later change wins.
+"""
+
+from collections.abc import Iterable
+
+import msgspec
+from msgspec.structs import replace
+
+from veil.access.roles import RoleKey
+from veil.errors import LimitExceeded
+from veil.wire.peers.roles import RoleRecord, RoleScope
+
+ROLES_MAX_BYTES = 1 << 20
+"""The size of all roles and bindings of one scope. With its deletions, a scope has to fit into one message."""
+
+DELETIONS_KEPT = 4096
+"""How many deleted names a scope remembers. A node that has missed more can bring the oldest back."""
+
+
+def merged(scope: RoleScope, heard: Iterable[RoleRecord]) -> RoleScope:
+    """Returns ``scope`` with the winning record of each name."""
+    ranked = sorted((*scope.records, *heard), key=lambda one: (one.created, not one.content, one.changed, one.content))
+    winners = {(one.kind, one.name): one for one in ranked}
+    deleted = sorted((one.changed, name) for name, one in winners.items() if not one.content)
+    for _, name in deleted[:-DELETIONS_KEPT]:
+        del winners[name]
+    return replace(scope, records=tuple(winners[name] for name in sorted(winners)))
+
+
+def written(scope: RoleScope, key: RoleKey, content: bytes, now_s: float) -> RoleScope:
+    """Returns ``scope`` after a write, or after a deletion if ``content`` is empty. Raises LimitExceeded."""
+    before = next((one for one in scope.records if (one.kind, one.name) == (key.kind, key.name)), None)
+    growth = len(content) - (len(before.content) if before else 0)
+    if growth > 0 and growth + sum(len(one.content) for one in scope.records) > ROLES_MAX_BYTES:
+        raise LimitExceeded(
+            f"the roles and bindings of {key.namespace or 'the cluster'} would exceed ROLES_MAX_BYTES={ROLES_MAX_BYTES}",
+            hint="delete unused ones, and bind groups instead of single users",
+        )
+    if before is not None and before.content == content:
+        return scope
+    changed = max(int(now_s * 1000), before.changed + 1 if before else 0)
+    created = before.created if before and before.content else changed
+    return merged(scope, [RoleRecord(kind=key.kind, name=key.name, created=created, changed=changed, content=content)])

@@ -1,0 +1,1 @@
+"""Gives the API the organisation's roles and its rights in the registry, and shares the roles among its nodes."""

@@ -1,0 +1,72 @@
+"""Roles join the node here."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from veil.access.authorizer import Authorizer, RolesInEffect
+from veil.access.role_book import RoleBook
+from veil.access.roles import BINDING_KINDS, ROLE_KINDS
+from veil.api.sources import ApiSources
+from veil.errors import Unavailable
+from veil.mesh.ports import Handler
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.roles.organisation import OwnOrganisation
+from veil.node.roles.sharing import ROLES, RoleSharing
+from veil.types import Address
+
+LOOP = "roles"
+LOOK_S = 3.0
+
+
+class RolesCapability(Capability):
+    """Keeps the book of the node's present organisation. A node that changes hands brings no binding along."""
+
+    def __init__(self, node: CoreParts) -> None:
+        base, state = node.base, node.state
+        self._node = node
+        self._organisation = OwnOrganisation(state.projection, state.view.access, base.identity.peer_id, base.chain.operator)
+        self._opened: tuple[Address, RoleSharing] | None = None
+        self._shown: RoleBook | None = None
+        state.projection.subscribe(self._registry_changed)
+
+    def loops(self) -> list[Periodic]:
+        kinds = (*ROLE_KINDS, *BINDING_KINDS, "Namespace")
+        return [Periodic(LOOP, self._sync, LOOK_S, needs_chain=True, woken_by_kinds=kinds)]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {ROLES: lambda sender, payload: self._sharing().serve(sender, payload)}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        authorizer = Authorizer(self._in_effect, self._organisation.refusal)
+        return replace(sources, authorizer=authorizer, role_book=self._book, organisation=self._organisation.name)
+
+    async def _sync(self) -> None:
+        self._book()
+        await self._sharing().sync()
+
+    def _book(self) -> RoleBook:
+        """Returns the book, which the store shows from then on. Raises Unavailable while the organisation is uncertain."""
+        if not self._node.state.follower.caught_up:
+            raise Unavailable("this node is still reading the chain", hint="try again in a moment")
+        if (book := self._sharing().book) is not self._shown:
+            self._shown = book
+            book.show()
+        return book
+
+    def _in_effect(self) -> RolesInEffect:
+        sharing = self._sharing()
+        return sharing.book.in_effect() if sharing.is_current else RolesInEffect(is_known=False)
+
+    def _registry_changed(self) -> None:
+        if self._opened is not None:
+            self._opened[1].book.namespaces_changed()
+
+    def _sharing(self) -> RoleSharing:
+        base, state, organisation = self._node.base, self._node.state, self._organisation
+        if self._opened is None or self._opened[0] != organisation.id():
+            book = RoleBook(base.settings.directory / "roles" / organisation.id(), state.store, organisation.life_of, base.clock)
+            wake = partial(self._node.circles.wake, LOOP)
+            self._opened = organisation.id(), RoleSharing(book, state.mesh, organisation.other_nodes, base.clock, wake)
+        return self._opened[1]

@@ -1,0 +1,81 @@
+"""Reads from the registry which nodes share this node's roles, and what their organisation may do in a namespace."""
+
+from veil.access.access import Access
+from veil.access.rules import Action
+from veil.access.table import SUBRESOURCES, Content, reads
+from veil.api.kinds import KINDS as SERVED
+from veil.chain.records import Right
+from veil.store.envelopes import envelope_of
+from veil.store.projection import Projection
+from veil.store.rows import ObjectRow
+from veil.types import Address, PeerId
+from veil.wire.objects import KINDS, namespace_id, object_id
+
+_WRITES = ("create", "update", "patch", "delete", "deletecollection")
+_ANCHORED = {(kind.resource.group, kind.resource.plural) for kind in SERVED if kind.anchored} | {("", "pods")}
+
+
+class OwnOrganisation:
+    """Answers for the node ``peer``, which writes as ``operator``."""
+
+    def __init__(self, projection: Projection, access: Access, peer: PeerId, operator: Address) -> None:
+        self._projection = projection
+        self._access = access
+        self._peer = peer
+        self._operator = operator
+
+    def id(self) -> Address:
+        return self._id_of(self._operator)
+
+    def name(self) -> str:
+        node = self._projection.node(self._peer)
+        return (node.organisation_name if node else "") or self.id()
+
+    def other_nodes(self) -> set[PeerId]:
+        """Returns its other members."""
+        own, members = self.id(), self._projection.members().values()
+        return {one.peer for one in members if one.confirmed_operator and self._id_of(one.operator) == own} - {self._peer}
+
+    def _id_of(self, account: Address) -> Address:
+        """Only a founded cluster gives an organisation's accounts common rights. Elsewhere the buyer of a node counts for it too."""
+        return account if self._projection.council() is None else self._projection.organisation_of(account)
+
+    def life_of(self, namespace: str) -> bytes | None:
+        """Returns what tells the namespace apart from others that had its name; None if there is none."""
+        row = self._namespace(namespace)
+        envelope = envelope_of(row) if row is not None else None
+        return None if envelope is None else envelope.uid + self._projection.life(envelope.object_id).name
+
+    def refusal(self, action: Action) -> str:
+        """Returns why the registry does not allow ``action``, if so. Objects need no such check for reading: a node opens only
+        those that it may."""
+        is_write = action.verb in _WRITES and (action.group, action.resource) in _ANCHORED
+        content = SUBRESOURCES.get(action.subresource)
+        if not action.namespace:
+            return ""
+        if content is Content.LOGS or content is Content.COMMANDS:
+            return self._unread(action.namespace, content)
+        if not is_write or action.subresource not in ("", "scale", "restore", "undelete"):
+            return ""
+        if action.resource == "pods" and action.verb.startswith("delete"):  # a restart, unless the pod has no owner
+            return self._unread(action.namespace, Content.COMMANDS) and self._unwritten(action)
+        return self._unwritten(action)
+
+    def _unread(self, namespace: str, content: Content) -> str:
+        of = namespace_id(namespace)
+        if self._operator in self._access.owners(of) or reads(self._access.parties(self._peer, of), content):
+            return ""
+        return f'the registry gives this node no right to {content} in the namespace "{namespace}"'
+
+    def _unwritten(self, action: Action) -> str:
+        of, row, is_itself = namespace_id(action.namespace), self._namespace(action.namespace), action.resource == "namespaces"
+        if row is None:
+            return "" if is_itself else f'there is no namespace "{action.namespace}"'
+        needed = Right.EDIT if action.resource == "gitsources" else Right.WRITE
+        is_given = not is_itself and needed in Right(self._projection.rights(of, row.owner, self._operator))
+        if is_given or self._operator in self._access.owners(of):
+            return ""
+        return f"the registry does not let this node's account, {self._operator}, {action}"
+
+    def _namespace(self, name: str) -> ObjectRow | None:
+        return self._projection.object(KINDS["Namespace"], object_id(name, ""))
