@@ -13,6 +13,7 @@ GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
 GO_PACKAGES_cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.38.27
 GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
 GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
+MAVEN_keycloak := org.keycloak:keycloak-quarkus-dist:26.7.3:tar.gz
 
 # The tool that a rule installs: the folder below .setup/.
 TOOL = $(word 2,$(subst /, ,$@))
@@ -115,3 +116,16 @@ $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 	@mkdir -p .setup/axe && cp tests/browser/package*.json .setup/axe && cd .setup/axe && \
 		$(NPM_INSTALL)
 	@touch $@
+
+# The OpenID provider that sign-in is tested with.
+.setup/oidc: tests/oidc/package.json tests/oidc/package-lock.json | .setup
+	@echo "==> oidc-provider in $@"
+	@mkdir -p $@ && cp $^ $@ && (cd $@ && $(NPM_INSTALL)) || { rm -rf $@; exit 1; }
+	@touch $@
+
+# ------------------------------------------------------------------ from Maven Central
+.setup/keycloak: | .setup
+	@echo "==> Keycloak in $@"
+	@command -v mvn >/dev/null || { echo "Maven is not installed, and it fetches Keycloak: apt install maven" >&2; exit 1; }
+	@mvn --quiet --batch-mode dependency:copy -Dartifact=$(MAVEN_keycloak) -DoutputDirectory=$@.new
+	@tar -xzf $@.new/*.tar.gz -C $@.new --strip-components 1 && rm $@.new/*.tar.gz && mv $@.new $@

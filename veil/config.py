@@ -200,6 +200,32 @@ class BackupSettings:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class OidcSettings:
+    """The OpenID provider at which the organisation's people sign in."""
+
+    issuer: str = _setting(
+        "VEIL_OIDC_ISSUER", "the issuer of your OpenID provider, exactly as its tokens name it; empty for none", value.issuer, ""
+    )
+    client_id: str = _setting("VEIL_OIDC_CLIENT_ID", "the client that you registered there for your nodes", str, "")
+    client_secret_file: Path | None = _setting(
+        "VEIL_OIDC_CLIENT_SECRET_FILE", "a file with that client's secret; empty for a public client", Path, None
+    )
+    username_claim: str = _setting(
+        "VEIL_OIDC_USERNAME_CLAIM", "the ID token's claim that names a person; choose one that people cannot set", str, "email"
+    )
+    groups_claim: str = _setting("VEIL_OIDC_GROUPS_CLAIM", "the ID token's claim that lists a person's groups", str, "groups")
+    scopes: tuple[str, ...] = _setting(
+        "VEIL_OIDC_SCOPES",
+        "the scopes to ask for, comma separated; empty for those of email, profile, groups and offline_access that it offers",
+        value.texts,
+        (),
+    )
+    authorities: Path | None = _setting(
+        "VEIL_OIDC_AUTHORITIES", "a file with the provider's certificate authorities; empty for the machine's", Path, None
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettings:
     """One node's settings. Field order is the order of the reference page."""
 
@@ -568,9 +594,10 @@ class NodeSettings:
     mesh: MeshLimits = field(default=MeshLimits())
     kubernetes: KubernetesSettings = field(default=KubernetesSettings())
     backups: BackupSettings = field(default=BackupSettings())
+    oidc: OidcSettings = field(default=OidcSettings())
 
 
-_GROUPS = {"": NodeSettings, "mesh": MeshLimits, "kubernetes": KubernetesSettings, "backups": BackupSettings}
+_GROUPS = {"": NodeSettings, "mesh": MeshLimits, "kubernetes": KubernetesSettings, "backups": BackupSettings, "oidc": OidcSettings}
 
 
 def read_env_file(path: Path) -> dict[str, str]:
@@ -640,6 +667,8 @@ def load_settings(directory: Path, environment: Mapping[str, str] | None = None)
             wrong.append(f"{place}{variable}: {values[variable]!r} names nothing, and so sets no limit: fill it in, or remove it")
     if parsed[""].get("secret_reserve_percent") and parsed[""].get("runtime") == "kubernetes":
         wrong.append("VEIL_SECRET_RESERVE_PERCENT: a Kubernetes member's placeholders would reveal a reserve: remove the setting")
+    if parsed["oidc"].get("issuer") and not parsed["oidc"].get("client_id"):
+        wrong.append("VEIL_OIDC_CLIENT_ID: not set, and VEIL_OIDC_ISSUER needs it")
     if wrong:
         raise ConfigInvalid("\n".join(wrong), hint=f"set them in the environment or in {directory / ENV_FILE}")
     if "docker_socket" in parsed[""] and "runtime" not in parsed[""] and _may_choose_docker(directory):

@@ -273,6 +273,12 @@ def url(text: str) -> str:
     return found[0]
 
 
+def issuer(text: str) -> str:
+    if not re.fullmatch(r"https://[^\s/?#@]+[^\s?#@]*", text):
+        raise ValueError("must be an address that begins with https://, without a query")
+    return text
+
+
 def urls(text: str) -> tuple[str, ...]:
     urls = tuple(part.strip() for part in text.split(",") if part.strip())
     if wrong := [url for url in urls if not url.startswith(("http://", "https://"))]:

@@ -13,7 +13,7 @@ from veil.cli.connection import NodeConnection
 )
 @click.pass_obj
 def kubeconfig(connection: NodeConnection, target: Path | None) -> None:
-    """Print the kubeconfig for kubectl and other tools. It contains the node's token.
+    """Print the kubeconfig for kubectl and other tools. It contains your token.
 
     For example: `veil kubeconfig --write ~/.kube/veil`, then `KUBECONFIG=~/.kube/veil kubectl get workloads`.
     """

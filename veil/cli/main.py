@@ -54,6 +54,11 @@ SECTIONS = {
         "audit": ("registry.audit", "check that a placement was correct"),
         "ui": ("ui", "open the console in a browser"),
     },
+    "Sign in": {
+        "login": ("signin.login", "sign in with your organisation's account"),
+        "logout": ("signin.logout", "end your session"),
+        "token": ("signin.token", "create, list and revoke tokens for programs"),
+    },
     "Found a cluster": {
         "found": ("founding.found", "found a cluster on this machine"),
         "invite": ("founding.invite", "invite an organisation or a machine"),

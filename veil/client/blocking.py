@@ -213,6 +213,8 @@ class BlockingClient:
         return answer
 
     def _exchange(self, call: Call) -> tuple[int, bytes]:
+        if self._config.plugin is not None:
+            self._config.plugin.token()  # it may ask the user, and the node closes a new connection that stays silent
         if self._connection is None:
             self._connection = self._connect(self._answer_timeout_s, patient=True)
             self._connection.connect()

@@ -1,7 +1,7 @@
 """The one configuration file of the command line: a kubeconfig, so that kubectl and GitOps tools read the same file.
 
-``VEIL_KUBECONFIG`` names it, ``~/.veil/config`` is the default. Only what Veil's API uses is read: server, CA, bearer token,
-namespace. A server ``unix:///path`` means a unix socket (kubectl does not know that form).
+``VEIL_KUBECONFIG`` names it, ``~/.veil/config`` is the default. Only what Veil's API uses is read: server, CA, bearer token
+or ``exec``, namespace. A server ``unix:///path`` means a unix socket (kubectl does not know that form).
 """
 
 import base64
@@ -10,12 +10,15 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import yaml
 
 from veil.errors import ConfigInvalid
-from veil.types import Secret
+from veil.types import Secret, SystemClock
+
+if TYPE_CHECKING:
+    from veil.client.credential_plugins import CredentialPlugin
 
 VARIABLE = "VEIL_KUBECONFIG"
 DEFAULT_PATH = Path("~/.veil/config")
@@ -36,10 +39,14 @@ class KubeConfig:
     context: str = ""
     token_file: Path | None = None
     """A file that has the token, and is read for every request: Kubernetes replaces a pod's token every hour."""
+    plugin: "CredentialPlugin | None" = None
+    """The program that gives tokens."""
 
     @property
     def authorization(self) -> dict[str, str]:
-        """The header that says who asks; none without a token. Raises OSError if the token's file cannot be read."""
+        """The header that says who asks; none without a token. Raises OSError for its file, ConfigInvalid for its program."""
+        if self.plugin is not None:
+            return {"Authorization": f"Bearer {self.plugin.token()}"}
         if self.token_file is not None:
             return {"Authorization": f"Bearer {self.token_file.read_text().strip()}"}
         return {"Authorization": f"Bearer {self.token.reveal().decode()}"} if self.token else {}
@@ -84,7 +91,33 @@ def load(path: Path | None = None, context: str = "") -> KubeConfig:
         token=Secret(str(token).encode()) if token else None,
         namespace=str(chosen.get("namespace") or "default"),
         context=context,
+        plugin=_plugin(user["exec"], path, cluster) if user.get("exec") and not token else None,
     )
+
+
+def of_server(path: Path, server: str, preferred: str) -> KubeConfig | None:
+    """Returns a context for ``server``, the ``preferred`` one if it is there. Raises ConfigInvalid for a damaged file."""
+    names = [str(entry.get("name")) for entry in _entries(_read_or_new(path), "contexts")]
+    for name in sorted(names, key=lambda name: name != preferred):
+        with suppress(ConfigInvalid):  # a context for another tool
+            if (config := load(path, name)).server == server:
+                return config
+    return None
+
+
+def add(path: Path, name: str, config: KubeConfig) -> None:
+    """Makes ``config`` the current context of a file, and keeps its other entries. Raises ConfigInvalid."""
+    from veil.durable import locked, replace_file
+
+    new = _parsed(dump({name: config}, name))
+    try:
+        with locked(path.with_name(f".{path.name}.lock")):
+            old = _read_or_new(path)
+            for section in ("clusters", "users", "contexts"):
+                new[section][:0] = [entry for entry in _entries(old, section) if entry.get("name") != name]
+            replace_file(path, yaml.safe_dump(old | new, sort_keys=False).encode())
+    except OSError as error:
+        raise ConfigInvalid(f"{path} cannot be written: {error.strerror}", hint=f"name another file in {VARIABLE}") from error
 
 
 def dump(configs: Mapping[str, KubeConfig], current: str) -> str:
@@ -118,7 +151,24 @@ def _cluster(config: KubeConfig) -> dict[str, Any]:
 
 
 def _user(config: KubeConfig) -> dict[str, Any]:
+    if config.plugin is not None:
+        return {"exec": config.plugin.entry()}
     return {"token": config.token.reveal().decode()} if config.token else {}
+
+
+def _plugin(entry: object, path: Path, cluster: dict[str, Any]) -> "CredentialPlugin":
+    from veil.client.credential_plugins import CredentialPlugin  # few kubeconfigs have one
+
+    return CredentialPlugin(entry, path, cluster, SystemClock())
+
+
+def _read_or_new(path: Path) -> dict[str, Any]:
+    return _read(path) if os.path.exists(path) and path.stat().st_size else {}
+
+
+def _entries(document: dict[str, Any], section: str) -> list[dict[str, Any]]:
+    entries = document.get(section)
+    return [entry for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -152,10 +202,9 @@ def _parsed(text: str) -> Any:
 
 
 def _entry(path: Path, document: dict[str, Any], section: str, key: str, name: str) -> dict[str, Any]:
-    entries = document.get(section)
     names = []
-    for entry in entries if isinstance(entries, list) else []:
-        if isinstance(entry, dict) and isinstance(entry.get(key), dict):
+    for entry in _entries(document, section):
+        if isinstance(entry.get(key), dict):
             names.append(str(entry.get("name")))
             if names[-1] == name:
                 found: dict[str, Any] = entry[key]

@@ -1,0 +1,88 @@
+"""Implements `veil token`: tokens for programs, each with one role and an end."""
+
+from dataclasses import replace
+from urllib.parse import quote
+
+import click
+import msgspec
+
+from veil.cli.connection import NodeConnection, namespace_option, parse_duration
+from veil.cli.groups import CommandGroup
+from veil.cli.output import columns, dump
+from veil.client.requests import Call
+from veil.client.sign_in import TOKENS, TokenWish
+from veil.errors import ConfigInvalid
+from veil.printable import printable
+from veil.types import Obj, Secret
+
+
+@click.group(cls=CommandGroup)
+def token() -> None:
+    """Create, list and revoke tokens for programs. A token is valid at the node that made it."""
+
+
+@token.command()
+@click.argument("name", default="")
+@click.option("--role", required=True, help="view, edit, admin, node-operator or another ClusterRole")
+@namespace_option
+@click.option("-A", "--all-namespaces", is_flag=True, help="give the role in all namespaces, and for the node itself")
+@click.option("--expires", default="30d", show_default=True, help="how long the token is valid")
+@click.option("-o", "--output", type=click.Choice(["json", "yaml", "kubeconfig"]), help="print more than the token")
+@click.pass_obj
+def create(
+    connection: NodeConnection, name: str, role: str, namespace: str, all_namespaces: bool, expires: str, output: str | None
+) -> None:
+    """Create a token, and print it once. You can give it only permissions that you have.
+
+    The access log calls its user token:NAME. For example: `veil token create ci --role edit -n shop -o kubeconfig`.
+    """
+    from veil.client import kubeconfig
+
+    if namespace and all_namespaces:
+        raise ConfigInvalid("--namespace cannot be combined with --all-namespaces", hint="leave out one of them")
+    namespace = connection.namespace(namespace)
+    wish = TokenWish(role, "" if all_namespaces else namespace, round(min(parse_duration(expires), 2**53)), name)
+    if output == "kubeconfig" and connection.config().socket is not None:
+        raise ConfigInvalid("the node's socket asks for no token", hint="use a kubeconfig with the node's https:// address")
+    made = _send(connection, Call(method="POST", path=TOKENS, body=msgspec.json.encode(wish)))
+    if output == "kubeconfig":
+        config = replace(connection.config(), token=Secret(made["token"].encode()), plugin=None, namespace=namespace)
+        click.echo(kubeconfig.dump({made["name"]: config}, made["name"]), nl=False)
+    elif output:
+        click.echo(dump(made, output))
+    else:
+        click.echo(printable(made["token"]))
+        click.echo(printable(f"token {made['name']} expires at {made['expires']}; it is shown only now"), err=True)
+
+
+@token.command("list")
+@click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print JSON or YAML instead of a table")
+@click.pass_obj
+def list_tokens(connection: NodeConnection, output: str | None) -> None:
+    """List the tokens and people's sessions that you may revoke."""
+    listed = _send(connection, Call(method="GET", path=TOKENS))
+    rows = [
+        [one["name"], one["user"], one["role"], one["namespace"] or (one["role"] and "(all)"), one["createdBy"], one["expires"]]
+        for one in listed["items"]
+    ]
+    if output:
+        click.echo(dump(listed, output))
+    elif rows:
+        click.echo("\n".join(columns(["NAME", "USER", "ROLE", "NAMESPACE", "CREATED BY", "EXPIRES"], rows)))
+    else:
+        click.echo("no tokens", err=True)
+
+
+@token.command()
+@click.argument("name")
+@click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print what was revoked")
+@click.pass_obj
+def revoke(connection: NodeConnection, name: str, output: str | None) -> None:
+    """Revoke a token or a session. Its watches, logs and shells end too."""
+    revoked = _send(connection, Call(method="DELETE", path=f"{TOKENS}/{quote(name, safe='')}"))
+    click.echo(dump(revoked, output) if output else f"token {name} revoked")
+
+
+def _send(connection: NodeConnection, call: Call) -> Obj:
+    with connection.client() as client:
+        return client.send(call)
