@@ -1,0 +1,74 @@
+"""These routes create, list and revoke tokens. A token is a binding with a secret, so the permissions for bindings count."""
+
+from aiohttp import web
+
+from veil.access.rules import Action
+from veil.access.users import Grant
+from veil.api.access.access_log import CREATED
+from veil.api.access.authentication import CREDENTIAL
+from veil.api.access.guard import user_of
+from veil.api.routes.backend import Backend
+from veil.api.routes.replies import reply
+from veil.api.routes.requests import message_in
+from veil.client.kinds import RBAC_GROUP
+from veil.client.sign_in import TOKENS, TokenWish
+from veil.errors import Forbidden, InvalidInput, NotFound
+from veil.signin.tokens import IssuedToken, IssuedTokens
+
+
+class TokenRoutes:
+    """Answers `veil token`."""
+
+    def __init__(self, backend: Backend, tokens: IssuedTokens) -> None:
+        self._backend = backend
+        self._authorizer = backend.sources.authorizer
+        self._tokens = tokens
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Adds the routes."""
+        router.add_get(TOKENS, self._list)
+        router.add_post(TOKENS, self._create)
+        router.add_delete(f"{TOKENS}/{{name}}", self._revoke)
+
+    async def _create(self, request: web.Request) -> web.Response:
+        _refuse_dry_run(request)
+        wish, credential = await message_in(request, TokenWish), request.get(CREDENTIAL)
+        if credential is not None and credential.user.grants:  # the new one would outlive this one's revocation
+            raise Forbidden("a program's token cannot create tokens", hint="sign in as a person, or use the node's own token")
+        self._authorizer.check_grant(user_of(request), Grant(wish.role, wish.namespace))
+        if wish.namespace and self._backend.sources.store.get("Namespace", "", wish.namespace) is None:
+            raise NotFound(f'namespaces "{wish.namespace}" not found', hint="`veil get namespaces` lists them")
+        creator = credential.user.name if credential else self._backend.caller.username
+        token, record = await self._tokens.for_program(wish, creator)
+        request[CREATED] = {"resource": "tokens", "name": record.name}
+        return reply({**record.shown(), "token": token}, 201)
+
+    async def _list(self, request: web.Request) -> web.Response:
+        return reply({"items": [one.shown() for one in self._revocable(request)]})
+
+    async def _revoke(self, request: web.Request) -> web.Response:
+        _refuse_dry_run(request)
+        name = request.match_info["name"]
+        record = next((one for one in self._revocable(request) if one.name == name), None)
+        if record is None:
+            raise NotFound(f"there is no token {name} that you may revoke", hint="`veil token list` shows their names")
+        await self._tokens.revoke(record)
+        return reply(record.shown())
+
+    def _revocable(self, request: web.Request) -> list[IssuedToken]:
+        user, tokens = user_of(request), self._tokens.valid()
+        if user is None:
+            return tokens
+        places = {one.grant.namespace for one in tokens}
+        allowed = {namespace for namespace in places if self._authorizer.allows(user, _unbinding(namespace))}
+        return [one for one in tokens if user.name in (one.user.name, one.created_by) or one.grant.namespace in allowed]
+
+
+def _unbinding(namespace: str) -> Action:
+    resource = "rolebindings" if namespace else "clusterrolebindings"
+    return Action(verb="delete", group=RBAC_GROUP, resource=resource, namespace=namespace)
+
+
+def _refuse_dry_run(request: web.Request) -> None:
+    if "dryRun" in request.query:
+        raise InvalidInput("dryRun: tokens have no dry run", hint="`veil token list` changes nothing")

@@ -1,0 +1,1 @@
+"""Adds sign-in and programs' tokens to a node."""

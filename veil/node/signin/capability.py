@@ -1,0 +1,31 @@
+"""This capability gives the API its users, and keeps their sessions renewed."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from veil.api.sources import ApiSources
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.signin.sign_ins import UPKEEP_S, SignIns
+
+
+class SignInCapability(Capability):
+    """Holds the node's :class:`SignIns`."""
+
+    def __init__(self, core: CoreParts) -> None:
+        self._base = core.base
+
+    @cached_property
+    def _sign_ins(self) -> SignIns:
+        base = self._base
+        return SignIns(base.settings.oidc, base.endpoint.directory, base.clock, base.random)
+
+    def loops(self) -> Sequence[Periodic]:
+        return (Periodic("sessions", lambda: self._sign_ins.keep_up(), UPKEEP_S),)
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, sign_ins=self._sign_ins, authenticators=(*sources.authenticators, self._sign_ins))
+
+    async def close(self) -> None:
+        await self._sign_ins.close()
