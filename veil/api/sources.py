@@ -9,6 +9,7 @@ from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
+from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
@@ -33,6 +34,8 @@ class ApiSources:
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
     backups: BackupSource | None = None
+    overview: OverviewSource | None = None
+    datasets: DatasetSource | None = None
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)
