@@ -12,7 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.runtime import FakeSession
+from veil.access.authorizer import Authorizer
 from veil.access.log import AccessLog
+from veil.access.role_book import RoleBook
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
 from veil.client.api import ApiClient
@@ -116,26 +118,29 @@ class FakeExecs:
 
     def __init__(self) -> None:
         self.opened: list[tuple[str, str, tuple[str, ...], bool, FakeSession]] = []
+        self.users: list[str] = []
         self.restarted: list[tuple[str, int | None, FakeSession]] = []
         self.faults: list[VeilError] = []
 
-    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str = "") -> ExecSession:
+        self.users.append(user)
         if self.faults:
             raise self.faults.pop(0)
         session = FakeSession()
         self.opened.append((instance["metadata"]["name"], container, tuple(command), tty, session))
         return session
 
-    async def restart(self, instance: Obj, *, grace_s: int | None = None) -> ExecSession:
+    async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
         """It ends when the session's input does."""
+        self.users.append(user)
         if self.faults:
             raise self.faults.pop(0)
         session = FakeSession()
         self.restarted.append((instance["metadata"]["name"], grace_s, session))
         return session
 
-    async def open_port(self, instance: Obj, port: int) -> ExecSession:
-        return await self.open_exec(instance, container="", command=[f"port {port}"], tty=False)
+    async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
+        return await self.open_exec(instance, container="", command=[f"port {port}"], tty=False, user=user)
 
 
 class FakeDrainer:
@@ -216,7 +221,11 @@ class FakeNode:
         self.previewer = FakePreviewer()
         self.execs = FakeExecs()
         self.access_log = AccessLog(directory / "access.log", SystemClock())
+        self.roles = RoleBook(directory / "roles", self.store, self._life_of, SystemClock())
+        self.store.subscribe("Namespace", lambda event: self.roles.namespaces_changed())
         self.sources = ApiSources(
+            authorizer=Authorizer(self.roles.in_effect),
+            role_book=lambda: self.roles,
             store=self.store,
             writer=self.writer,
             logs=self.logs,
@@ -245,6 +254,10 @@ class FakeNode:
 
     def client(self, *, controllers: bool = False) -> ApiClient:
         return ApiClient(unix_config(self.controllers_socket if controllers else self.socket))
+
+    def _life_of(self, namespace: str) -> bytes | None:
+        found = self.store.find("Namespace", "", namespace)
+        return found["metadata"]["uid"].encode() if found else None
 
     def _forget(self, obj: Obj) -> None:
         self.store.delete(obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"])

@@ -10,13 +10,16 @@ from veil.access.built_in import BUILT_IN, EVERYTHING, FOR_EVERY_USER, WITH_ANY_
 from veil.access.roles import Binding, RoleKey
 from veil.access.rules import Action, Rule
 from veil.access.users import Grant, User
-from veil.client.kinds import RBAC_GROUP
-from veil.errors import Forbidden, NotFound
+from veil.client.kinds import GROUP, RBAC_GROUP, RESOURCES
+from veil.errors import Forbidden, NotFound, Unavailable
+from veil.manifest.schemas import ANCHORED_KINDS
 
 _HINT = "`veil auth can-i --list` shows what you may do; an administrator of your organisation can bind a role to you"
 
 _ONLY_VERBS = {"log": "get"} | dict.fromkeys(("attach", "eviction", "exec", "portforward", "restart"), "create")
 """Subresources that do the same by every HTTP method: a WebSocket opens a shell with a GET."""
+
+_FROM_GIT = [one.plural for one in RESOURCES if one.group == GROUP and one.namespaced and one.kind in ANCHORED_KINDS]
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +28,8 @@ class RolesInEffect:
 
     roles: Mapping[RoleKey, Sequence[Rule]] = field(default_factory=dict)
     bindings: Sequence[Binding] = ()
+    is_known: bool = True
+    """False while the node catches up after its start."""
 
 
 class Authorizer:
@@ -39,8 +44,10 @@ class Authorizer:
     def refusal(self, user: User | None, action: Action) -> str:
         """Returns why ``user`` may not do ``action``; empty if a role allows it and the organisation has the right."""
         action = _as_served(action)
-        if user is not None and not any(rule.allows(action) for rule in self.rules(user, action.namespace)):
-            return f'User "{user.name}" cannot {action}'
+        rules = self.rules(user, action.namespace)
+        for needed in (action, *_done_for(action)):
+            if user is not None and not any(rule.allows(needed) for rule in rules):
+                return f'User "{user.name}" cannot {needed}' + ("" if needed is action else ", as a GitSource would")
         return self._registry_refusal(action)
 
     def allows(self, user: User | None, action: Action) -> bool:
@@ -48,9 +55,14 @@ class Authorizer:
         return user is None or not self.refusal(user, action)
 
     def check(self, user: User | None, action: Action) -> None:
-        """Raises Forbidden unless :meth:`allows`."""
-        if not self.allows(user, action):
-            raise Forbidden(self.refusal(user, action), hint=_HINT)
+        """Raises Forbidden unless :meth:`allows`, or Unavailable if that may change in a moment."""
+        if self.allows(user, action):
+            return
+        if not self._in_effect().is_known:
+            raise Unavailable(
+                "this node has just started, and is fetching its organisation's roles", hint="try again in half a minute"
+            )
+        raise Forbidden(self.refusal(user, action), hint=_HINT)
 
     def rules(self, user: User | None, namespace: str) -> list[Rule]:
         """Returns the rules that ``user`` has in ``namespace``, or at the cluster scope if that is empty."""
@@ -85,14 +97,14 @@ class Authorizer:
     def _check_held(self, user: User, rules: Iterable[Rule], namespace: str) -> None:
         held = dict.fromkeys(self.rules(user, namespace))
         for action in (action for rule in rules if rule not in held for action in rule.actions(namespace)):
-            if not any(rule.allows(action) for rule in held):
+            if not any(rule.allows(action) or rule.allows(_as_served(action)) for rule in held):
                 raise Forbidden(
                     f'User "{user.name}" cannot grant a permission that this user lacks: {action}',
                     hint="ask a user who has it, or leave it out",
                 )
 
     def _rules_of(self, role: RoleKey) -> Sequence[Rule] | None:
-        if role.kind == "ClusterRole" and role.name in BUILT_IN:
+        if role.is_built_in:
             return BUILT_IN[role.name]
         return self._in_effect().roles.get(role)
 
@@ -102,6 +114,16 @@ def _as_served(action: Action) -> Action:
     if action.subresource == "status":
         return replace(action, subresource="")
     return replace(action, verb=_ONLY_VERBS.get(action.subresource, action.verb))
+
+
+def _done_for(action: Action) -> list[Action]:
+    """Returns what a GitSource does for its author with the node's own rights: it writes any kind, and its preview shows any."""
+    if (action.group, action.resource) != (GROUP, "gitsources"):
+        return []
+    needed = (
+        ["get"] if action.subresource else ["create", "update", "delete"] if action.verb in ("create", "update", "patch") else []
+    )
+    return [Action(verb=verb, group=GROUP, resource=one, namespace=action.namespace) for one in _FROM_GIT for verb in needed]
 
 
 def _on_role(verb: str, role: RoleKey, namespace: str) -> Action:

@@ -43,10 +43,12 @@ _FOR_EDITORS = {
     GROUP: "secrets instances/attach instances/exec instances/portforward instances/restart gitsources/preview "
     "persistentvolumeclaims/restore persistentvolumeclaims/undelete",
 }
+_IN_CHARTS = {"": "endpoints events", "apps": "replicasets", "coordination.k8s.io": "leases", "events.k8s.io": "events"}
+"""No user can write these here. The Roles of many charts name them, and an admin grants only what the admin has."""
 
 _VIEW = (*_rules(_READ, _APPLIED), *_rules(_READ, _SHOWN))
 _EDIT = (*_VIEW, *_rules(_WRITE, _APPLIED), *_rules(f"{_READ} {_WRITE}", _FOR_EDITORS))
-_ADMIN = (*_EDIT, *_rules(f"{_READ} {_WRITE}", {RBAC_GROUP: "rolebindings roles"}))
+_ADMIN = (*_EDIT, *_rules(f"{_READ} {_WRITE}", {RBAC_GROUP: "rolebindings roles", **_IN_CHARTS}))
 _NODE_OPERATOR = (
     *_rules(f"{_READ} update patch", {"": "nodes", GROUP: "nodes"}),
     *_rules(_READ, {"": "events namespaces pods", "apps": "daemonsets", "metrics.k8s.io": "pods", GROUP: "instances namespaces"}),

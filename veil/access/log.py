@@ -8,12 +8,13 @@ import logging
 import os
 import uuid
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from veil.access.users import AUTHENTICATED, User
 from veil.types import Clock, rfc3339
 
 log = logging.getLogger(__name__)
@@ -31,8 +32,6 @@ ADDRESSES_MAX = 4096
 
 SOURCE_HEADER = "X-Forwarded-For"
 """In which the console says where a request comes from. The API believes it on sockets that the operator alone can open."""
-
-_GROUPS = ["system:authenticated"]
 
 
 class AccessLog:
@@ -53,6 +52,8 @@ class AccessLog:
         *,
         user: str,
         code: int | None,
+        groups: Sequence[str] = (),
+        acts_as: User | None = None,
         path: str = "",
         source: str = "",
         agent: str = "",
@@ -64,7 +65,7 @@ class AccessLog:
         Without ``again`` the same within REPEATED_S counts as noted.
         """
         now_s = self._clock.now_s()
-        if not again and self._is_repeated((verb, user, source, path, code), now_s):
+        if not again and self._is_repeated((verb, user, acts_as, source, path, code), now_s):
             return
         self._write(
             {
@@ -75,7 +76,8 @@ class AccessLog:
                 "stage": "RequestReceived" if code is None else "ResponseComplete",
                 "requestURI": path,
                 "verb": verb,
-                "user": {"username": user} | ({"groups": _GROUPS} if code != 401 else {}),
+                "user": {"username": user} | ({"groups": [*groups, AUTHENTICATED]} if code != 401 else {}),
+                **({"impersonatedUser": {"username": acts_as.name, "groups": acts_as.groups}} if acts_as else {}),
                 "sourceIPs": [source] if source else [],
                 "userAgent": agent,
                 "objectRef": dict(on or {}),

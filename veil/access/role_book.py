@@ -12,7 +12,7 @@ import msgspec
 from veil.access.authorizer import RolesInEffect
 from veil.access.built_in import BUILT_IN
 from veil.access.role_scopes import merged, written
-from veil.access.roles import BINDING_KINDS, ROLE_KINDS, RoleKey, binding_in, is_built_in, rules_in
+from veil.access.roles import BINDING_KINDS, ROLE_KINDS, RoleKey, binding_in, rules_in
 from veil.client.kinds import RBAC_GROUP
 from veil.durable import replace_file
 from veil.errors import ManifestInvalid, NotFound, StorageUnavailable, WireInvalid
@@ -157,9 +157,9 @@ def _objects_in(scope: RoleScope) -> dict[RoleKey, Obj]:
             obj = found[key] = marked(msgspec.json.decode(record.content, type=Obj), in_effect=True)
             (rules_in if key.kind in ROLE_KINDS else binding_in)(obj)
             is_misplaced = RoleKey.of(obj) != key or key.kind.startswith("Cluster") == bool(key.namespace)
-        except (ValueError, KeyError, AttributeError, ManifestInvalid) as error:
+        except (msgspec.DecodeError, ValueError, KeyError, AttributeError, ManifestInvalid) as error:
             raise WireInvalid(f"the {key.kind} {key.name!r} is invalid: {error}") from error
-        if is_misplaced:
+        if is_misplaced or key.kind not in (*ROLE_KINDS, *BINDING_KINDS):
             raise WireInvalid(f"the record of the {key.kind} {key.name!r} holds another object")
     return found
 

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal, NamedTuple, TypeVar
 
 import msgspec
 
+from veil.access.built_in import BUILT_IN
 from veil.access.rules import Rule
 from veil.access.users import AUTHENTICATED, User
 from veil.errors import FieldError, ManifestInvalid
@@ -26,6 +27,10 @@ class RoleKey(NamedTuple):
     kind: str
     namespace: str
     name: str
+
+    @property
+    def is_built_in(self) -> bool:
+        return self.kind == "ClusterRole" and self.name in BUILT_IN
 
     @classmethod
     def of(cls, obj: Obj) -> "RoleKey":

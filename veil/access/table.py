@@ -37,6 +37,7 @@ class Content(StrEnum):
     COMMANDS = "commands in containers and connections to all of their ports"
     TRANSCRIPTS = "transcripts of rounds"
     NODE = "free capacity, metrics and troubles of a node"
+    ROLES = "roles and bindings, which only the nodes of one organisation share"
 
 
 class Extent(StrEnum):
@@ -63,6 +64,7 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.COMMANDS: _for(Party.HOME, own=(Party.WINNER,)),
     Content.TRANSCRIPTS: _for(Party.COMMITTEE, own=(Party.COORDINATOR,)),
     Content.NODE: _for(),
+    Content.ROLES: _for(),
 }
 """Of a node itself its operator reads everything, and of NODE nobody else anything."""
 
@@ -108,6 +110,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "renewals/2": TAKEN,
     "round/1": TAKEN,
     "round/2": TAKEN,
+    # within an organisation
+    "roles/1": (Content.ROLES,),
     # about a namespace
     "audit/1": (Content.PLACES, Content.TRANSCRIPTS),
     "autoscalers/1": (Content.SEALED,),
@@ -165,8 +169,8 @@ ROUTES: Mapping[str, Content] = {
 
 KINDS: Mapping[str, Content] = {
     "ClusterPolicy": Content.PUBLISHED,
-    "ClusterRole": Content.NODE,
-    "ClusterRoleBinding": Content.NODE,
+    "ClusterRole": Content.ROLES,
+    "ClusterRoleBinding": Content.ROLES,
     "ConfigMap": Content.SECRETS,
     "CronJob": Content.SEALED,
     "GitSource": Content.SEALED,
@@ -181,8 +185,8 @@ KINDS: Mapping[str, Content] = {
     "Placement": Content.PUBLISHED,
     "PodDisruptionBudget": Content.SEALED,
     "Revision": Content.SEALED,
-    "Role": Content.SEALED,
-    "RoleBinding": Content.SEALED,
+    "Role": Content.ROLES,
+    "RoleBinding": Content.ROLES,
     "Secret": Content.SECRETS,
     "Service": Content.SEALED,
     "ServiceAccount": Content.SEALED,

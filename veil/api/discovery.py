@@ -64,7 +64,7 @@ def verbs_of(kind: Kind) -> list[str]:
     if kind.view:
         more = ["patch", "update"] if kind.cordons else []
         return _ALL_VERBS if kind == POD else sorted([*_READ_VERBS, *more])
-    return _ALL_VERBS if kind.anchored or kind.controllers_create or kind.needless else _PATCH_VERBS
+    return _ALL_VERBS if kind.anchored or kind.controllers_create or kind.needless or kind.grants else _PATCH_VERBS
 
 
 def entries_of(kind: Kind) -> list[Obj]:

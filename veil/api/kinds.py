@@ -60,6 +60,8 @@ class Kind:
     """Begins anew when it is deleted."""
     needless: str = ""
     """Why it changes nothing. Charts bring it, and look for it later: the node that is asked keeps it, and tells nobody."""
+    grants: bool = False
+    """Is a role or a binding, which the organisation's nodes share."""
     scales: bool = False
     """Has a number of replicas."""
     categories: tuple[str, ...] = ("veil",)
@@ -447,6 +449,7 @@ _NEEDLESS = tuple(
     Kind(resource=resource, stored=resource.kind, needless=NEEDLESS[resource.kind], columns=(_AGE,), categories=())
     for resource in names.NEEDLESS
 )
+_ROLES = tuple(Kind(resource=one, stored=one.kind, grants=True, columns=(_AGE,), categories=()) for one in names.ROLES)
 KINDS = (
     *(CORE_NAMESPACE, POD, CORE_NODE, EVENT, CORE_CONFIGMAP, CORE_SECRET, CORE_SERVICE, CORE_CLAIM),
     ENDPOINTS,
@@ -455,6 +458,7 @@ KINDS = (
     *(WORKLOAD, INSTANCE, NODE, NAMESPACE, PLACEMENT, GITSOURCE, CRONJOB, CONFIGMAP, SECRET, SERVICE, CLAIM),
     *(NETWORKING_INGRESS, KUBERNETES_POLICY, INGRESS, NETWORKPOLICY, AUTOSCALER),
     *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE),
+    *_ROLES,
     *_NEEDLESS,
 )
 """Kubernetes' own before ours: of two kinds with one name kubectl takes the first, and knows more about that one."""

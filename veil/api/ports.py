@@ -85,16 +85,16 @@ class LogSource(Protocol):
 
 
 class ExecSource(Protocol):
-    """Opens commands in an Instance's containers and connections to its ports, wherever it runs."""
+    """Opens commands in an Instance's containers and connections to its ports, wherever it runs. Its host logs ``user``."""
 
-    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str = "") -> ExecSession:
         """Starts a command in ``container``, or in the only one if that is empty.
 
         Raises NotFound, Forbidden, InvalidInput, ContainerFailed, Unavailable.
         """
         ...
 
-    async def restart(self, instance: Obj, *, grace_s: int | None = None) -> ExecSession:
+    async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
         """Ends the Instance and begins it anew where it is. What is given back ends when the old one has.
 
         ``grace_s``: the most that its containers are given; None for what their template says. Raises NotFound while it is
@@ -102,7 +102,7 @@ class ExecSource(Protocol):
         """
         ...
 
-    async def open_port(self, instance: Obj, port: int) -> ExecSession:
+    async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
         """Opens a TCP connection to the Instance's ``port``.
 
         Raises NotFound, Forbidden, ContainerFailed (nothing listens there), Unavailable.
@@ -149,4 +149,9 @@ class Caller:
     @property
     def username(self) -> str:
         """Returns the caller's name in the access log."""
-        return self.user.name if self.user else self.name
+        return self.person or self.name
+
+    @property
+    def person(self) -> str:
+        """Returns the user's name; empty for the node's own token and sockets."""
+        return self.user.name if self.user else ""

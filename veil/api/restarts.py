@@ -28,7 +28,7 @@ class PodRestarts:
         self._clock = clock
         self._tasks: set[asyncio.Task[None]] = set()
 
-    async def replace(self, instance: Obj, *, grace_s: int | None) -> None:
+    async def replace(self, instance: Obj, *, grace_s: int | None, user: str = "") -> None:
         """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
         from the node.
 
@@ -37,9 +37,9 @@ class PodRestarts:
         node = (instance.get("status") or {}).get("node", "")
         if (self._store.find("Node", "", node) or {"spec": {}})["spec"].get("unschedulable"):
             raise Conflict(f"{node} is cordoned: the pod would restart on that node", hint="`veil node drain` moves what it runs")
-        await self.begin(instance, grace_s=grace_s)
+        await self.begin(instance, grace_s=grace_s, user=user)
 
-    async def begin(self, instance: Obj, *, grace_s: int | None = None) -> None:
+    async def begin(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> None:
         """Returns once the node that runs it has agreed.
 
         Raises Conflict for one that has ended for good (its work would be done twice), and what :class:`ExecSource` does.
@@ -47,7 +47,7 @@ class PodRestarts:
         name, phase = instance["metadata"]["name"], (instance.get("status") or {}).get("phase")
         if phase in ("Succeeded", "Failed"):
             raise Conflict(f"{name} has finished permanently", hint="`veil rollout restart` runs its whole workload again")
-        session = await self._execs.restart(instance, grace_s=grace_s)
+        session = await self._execs.restart(instance, grace_s=grace_s, user=user)
         now = rfc3339(self._clock.now_s())
         self._annotate(instance, lambda known: {ENDING_SINCE: now})
         task = asyncio.create_task(self._follow(instance, session))

@@ -20,6 +20,7 @@ from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
 from veil.api.access.guests import Guest, looking_only
+from veil.api.access.role_writes import RoleWrites
 from veil.api.app import application
 from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.metrics.loop_lag import measure_lag
@@ -45,7 +46,10 @@ class ApiServer:
         self._sources = sources
         self._access_log = access_log
         self._restarts = PodRestarts(sources.store, sources.execs, sources.clock)
-        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random)
+        roles = RoleWrites(
+            store=sources.store, clock=sources.clock, random=sources.random, book=sources.role_book, authorizer=sources.authorizer
+        )
+        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random, roles)
         self._closing = watches.Signal()
         self._controllers: list[Backend] = []
         self._runners: list[web.AppRunner] = []

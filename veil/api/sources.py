@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from veil.access.authorizer import Authorizer
+from veil.access.role_book import RoleBook
 from veil.access.users import Authenticator
 from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
@@ -39,6 +40,7 @@ class ApiSources:
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)
+    role_book: Callable[[], RoleBook | None] = lambda: None
     organisation: Callable[[], str] = str
     """Returns the name of the node's organisation."""
     lacks: Callable[[], Sequence[str]] = tuple

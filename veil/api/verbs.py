@@ -12,8 +12,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
+from veil.access.roles import RoleKey
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
+from veil.api.access.actions import action_on
+from veil.api.access.role_writes import RoleWrites, check_changeable
+from veil.api.access.secret_files import check_whole
 from veil.api.backups import record_rules
 from veil.api.changes import check_change, check_unread_claims, is_unchecked
 from veil.api.field_managers import apply as apply_fields
@@ -29,7 +33,7 @@ from veil.api.targets import Options, RequestTarget
 from veil.api.validation import admissible, as_stored, check_metadata, granted, with_annotated_fields
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
-from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
+from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
@@ -73,7 +77,10 @@ class Written:
 class Verbs:
     """Carries out the verbs of one node's API, for every kind and caller."""
 
-    def __init__(self, store: ObjectStore, writer: ObjectWriter, clock: Clock, random: Random) -> None:
+    def __init__(
+        self, store: ObjectStore, writer: ObjectWriter, clock: Clock, random: Random, roles: RoleWrites | None = None
+    ) -> None:
+        self._roles = roles or RoleWrites(store=store, clock=clock, random=random)
         self._store = store
         self._writer = writer
         self._clock = clock
@@ -197,7 +204,8 @@ class Verbs:
         if form == APPLY:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
-        changed = patched(form, self._shown(caller, kind, live), change, strategic=kind.resource.group != GROUP)
+        whole = self._shown(replace(caller, user=None), kind, live)  # what is hidden from the user has to stay
+        changed = patched(form, whole, change, strategic=kind.resource.group != GROUP)
         return await self._replace(caller, target, live, _object(kind, stored(kind, changed)), options)
 
     async def _apply(self, caller: Caller, target: RequestTarget, change: object, options: Options) -> Written:
@@ -212,6 +220,7 @@ class Verbs:
         applied["metadata"] = {**applied["metadata"], "name": target.name} | (
             {"namespace": target.namespace} if target.namespace else {}
         )
+        applied = self._named(target, applied) if kind.grants else applied
         live = self._store.find(kind.stored, target.namespace, target.name)
         if live is not None and not is_shown(kind, live):
             self._require_free(kind, target.namespace, target.name)
@@ -225,6 +234,8 @@ class Verbs:
                 autoscaled.warn_of_count(applied, live, self._store)
             return written
         rights.check_create(caller, kind)
+        if not caller.may(creation := action_on(target, "create")):
+            raise Forbidden(f'User "{caller.username}" cannot {creation}', hint="an apply of a new object creates it")
         self._require_namespace(kind, new)
         rights.check_visible(caller, new)
         return await self._write(caller, kind, None, new, options)
@@ -235,6 +246,7 @@ class Verbs:
         Raises NotFound, Forbidden, Rejected, Conflict.
         """
         rights.check_delete(caller, target.kind)
+        check_changeable(RoleKey(target.kind.stored, target.namespace, target.name))
         live = self._live(caller, target)
         for key, known in (("uid", identity_of(target.kind, live)), ("resourceVersion", live["metadata"]["resourceVersion"])):
             if preconditions.get(key) and preconditions[key] != known:
@@ -265,11 +277,11 @@ class Verbs:
             self._forget_needless(target.name)
         if not kind.anchored and live["metadata"].get("finalizers"):
             marks = {"deletionTimestamp": self._now(), "deletionGracePeriodSeconds": 0}
-            return self._store.put({**live, "metadata": {**live["metadata"], **marks}})
-        return self._store.delete(kind.stored, target.namespace, target.name) or live
+            return self._put(kind, {**live, "metadata": {**live["metadata"], **marks}})
+        return self._remove(kind, live)
 
     def _forget_needless(self, namespace: str) -> None:
-        for kind in (kind for kind in KINDS if kind.needless and kind.resource.namespaced):
+        for kind in (kind for kind in KINDS if (kind.needless or kind.grants) and kind.resource.namespaced):
             for obj in self._store.list(kind.stored, namespace):
                 self._store.delete(kind.stored, namespace, obj["metadata"]["name"])
 
@@ -329,6 +341,8 @@ class Verbs:
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None
         warnings: tuple[str, ...] = (f"{kind.resource.plural} have no effect here: {kind.needless}",) if kind.needless else ()
+        warnings += self._roles.check(caller, new) if kind.grants else ()
+        check_whole(new)
         if kind.anchored and (live is None or _anchored(new) != _anchored(live)):
             admitted, warnings = admissible(new, live, options.validation, form=written_as(kind))
             if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, self._store.list("Node"))):
@@ -395,11 +409,14 @@ class Verbs:
         return {**base, "metadata": with_own_annotations({**rest, **changed}, base["metadata"])}
 
     def _put(self, kind: Kind, obj: Obj) -> Obj:
-        metadata = obj["metadata"]
-        key = (kind.stored, metadata.get("namespace", ""), metadata["name"])
         if _may_go(obj):
-            return self._store.delete(*key) or obj
-        return self._store.put(obj)
+            return self._remove(kind, obj)
+        return self._roles.put(obj) if kind.grants else self._store.put(obj)
+
+    def _remove(self, kind: Kind, obj: Obj) -> Obj:
+        if kind.grants:
+            self._roles.delete(obj)
+        return self._store.delete(kind.stored, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) or obj
 
     def _named(self, target: RequestTarget, obj: Obj) -> Obj:
         """``obj`` with its name (made from generateName when it has none) and the namespace of the path."""

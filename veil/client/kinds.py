@@ -115,12 +115,16 @@ POD_DISRUPTION_BUDGETS = Resource(
     kind="PodDisruptionBudget", plural="poddisruptionbudgets", group="policy", version="v1", short_names=("pdb",)
 )
 RBAC_GROUP = "rbac.authorization.k8s.io"
-NEEDLESS = (
-    Resource(kind="ServiceAccount", plural="serviceaccounts", group="", version="v1", short_names=("sa",)),
+ROLES = (
     Resource(kind="Role", plural="roles", group=RBAC_GROUP, version="v1"),
     Resource(kind="RoleBinding", plural="rolebindings", group=RBAC_GROUP, version="v1"),
     Resource(kind="ClusterRole", plural="clusterroles", group=RBAC_GROUP, version="v1", namespaced=False),
     Resource(kind="ClusterRoleBinding", plural="clusterrolebindings", group=RBAC_GROUP, version="v1", namespaced=False),
+)
+"""What says which users of an organisation may do what."""
+
+NEEDLESS = (
+    Resource(kind="ServiceAccount", plural="serviceaccounts", group="", version="v1", short_names=("sa",)),
     POD_DISRUPTION_BUDGETS,
 )
 """What charts for Kubernetes bring, and what changes nothing here."""

@@ -20,11 +20,11 @@ from veil.client.kinds import Obj, Resource
 
 MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
-PERMITTED = "permitted"
-"""The query parameter that narrows a list across namespaces to those in which the user may list."""
-
 APPLY = "application/apply-patch+yaml"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+
+PERMITTED = "permitted"
+"""The query parameter that narrows a list across namespaces to those in which the user may list."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -26,6 +26,7 @@ from veil.wire.peers.kept import KeptContents
 from veil.wire.peers.logs import LogNext, LogOpen
 from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.peers.posts import PostQuestion
+from veil.wire.peers.roles import RolesQuestion
 from veil.wire.peers.round_notes import RoundsQuestion
 from veil.wire.peers.services import ServicesQuestion
 from veil.wire.peers.sources import SourcesQuestion
@@ -88,6 +89,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "renewals/1": [Renewals(renewals=(renewal,))],
         "renewals/2": [pad_to_class(encode(Renewals(renewals=(renewal,))))],
         "restart-one/1": [RestartOne(session=name, **REPLICA)],
+        "roles/1": [RolesQuestion(known=(), has_news=True)],
         "round/1": [_signed(whole, peer, message) for message in _of_a_round(peer)],
         "round/2": [rounds.MessageBundle(messages=(_signed(whole, peer, message),)) for message in _of_a_round(peer)],
         "rounds/1": [RoundsQuestion(object_id=HELLO)],

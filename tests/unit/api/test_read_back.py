@@ -141,7 +141,7 @@ async def in_git(home: HomeNode, deployment: Obj) -> DescribedObject:
 
 
 def test_every_kind_that_users_write_has_a_rich_manifest() -> None:
-    written = {kind.resource.kind for kind in KINDS if kind.anchored or kind.needless} | {"Pod"}
+    written = {kind.resource.kind for kind in KINDS if kind.anchored or kind.needless or kind.grants} | {"Pod"}
     assert written - {obj["kind"] for obj in RICH} == {"PersistentVolumeClaim"}
 
 

@@ -4,6 +4,9 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from veil.access.log import SOURCE_HEADER, AccessLog
+from veil.access.users import User
+from veil.api.access.authentication import CREDENTIAL, is_open
+from veil.api.access.guard import IMPERSONATED, ON_ADMISSION
 from veil.api.ports import Caller
 from veil.api.status import Rejected, code_and_reason
 from veil.api.targets import SPOKEN, RequestTarget, parse_target
@@ -20,7 +23,7 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
     @web.middleware
     async def note(request: web.Request, handler: Handler) -> web.StreamResponse:
         if (target := _target(request)) is not None and target.subresource in SPOKEN:
-            _note(request, None)  # it may go on for hours
+            request[ON_ADMISSION] = lambda: _note(request, None)  # it may go on for hours
         try:
             response = await handler(request)
         except VeilError as error:
@@ -39,17 +42,25 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
     def _note(request: web.Request, code: int | None) -> None:
         target = _target(request)
         is_spoken = target is not None and target.subresource in SPOKEN
-        if request.method not in _VERBS and not is_spoken:
+        is_read = request.method not in _VERBS and not is_spoken
+        if is_read and code != 403:
             return
+        credential = request.get(CREDENTIAL)
+        user = credential.user if credential else User("system:anonymous" if is_open(request) else caller.username)
+        is_frequent = is_read or (
+            target.subresource in _ASKED_AGAIN if target else request.path.endswith("reviews") or is_open(request)
+        )
         log.note(
-            _VERBS.get(request.method, "create"),
-            user=caller.username,
+            "get" if is_read else _VERBS.get(request.method, "create"),
+            user=user.name,
+            groups=user.groups,
+            acts_as=request.get(IMPERSONATED),
             code=code,
             path=request.path,
             source=_source(request, by_socket),
             agent=_agent(request),
             on=_object_ref(target) if target is not None else None,
-            again=target is None or target.subresource not in _ASKED_AGAIN,
+            again=not is_frequent,
         )
 
     return note

@@ -47,7 +47,7 @@ def bearer(token: Secret, authenticators: Sequence[Authenticator]) -> Middleware
 
     @web.middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
-        if _is_open(request):
+        if is_open(request):
             return await handler(request)
         given = request.headers.get("Authorization", "")
         if not hmac.compare_digest(given.encode(errors="surrogateescape"), expected):
@@ -74,15 +74,15 @@ def narrowing(authenticators: Sequence[Authenticator]) -> Middleware:
 
     @web.middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
-        if not _is_open(request) and (credential := await _credential(request, authenticators)) is not None:
+        if not is_open(request) and (credential := await _credential(request, authenticators)) is not None:
             request[CREDENTIAL] = credential
         return await handler(request)
 
     return check
 
 
-def _is_open(request: web.Request) -> bool:
-    """Goes by the route that will answer, whatever the path looks like."""
+def is_open(request: web.Request) -> bool:
+    """True if the request needs no token. It goes by the route that will answer, whatever the path looks like."""
     resource = request.match_info.route.resource
     path = resource.canonical if resource is not None else request.path
     return path in OPEN_PATHS or f"{path}/".startswith(f"{SIGN_IN_PATH}/")

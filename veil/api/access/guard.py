@@ -34,6 +34,8 @@ class Permit:
 
 PERMIT = web.RequestKey("permit", Permit)
 IMPERSONATED = web.RequestKey("impersonated", User)
+ON_ADMISSION = web.RequestKey[Callable[[], None]]("on admission")
+"""What to call once the request's user is known."""
 
 
 def user_of(request: web.Request) -> User | None:
@@ -56,12 +58,14 @@ class Guard:
         """Refuses what the request's user may not do."""
         if any(name.lower().startswith("impersonate-") for name in request.headers):
             request[IMPERSONATED] = self._impersonated(request)
+        if ON_ADMISSION in request:
+            request[ON_ADMISSION]()
         if (user := user_of(request)) is None:
             return await handler(request)
         action = action_of(request)
         if action.subresource not in SPOKEN and request.body_exists:
             await request.read()  # a client could hold its body back until its permission has ended
-        within = self._judge(request, action)
+        within, revoked = self._judge(request, action), asyncio.Event()
 
         def is_permitted() -> bool:
             try:
@@ -72,11 +76,11 @@ class Guard:
         caller = replace(
             self._caller,
             user=user,
-            visible=lambda obj: within is None or _namespace_of(obj) in within,
+            visible=lambda obj: not revoked.is_set() and (within is None or _namespace_of(obj) in within),
             may=lambda other: self._authorizer.allows(user, other),
         )
         permit = request[PERMIT] = Permit(caller, asyncio.Event())
-        watching = asyncio.create_task(self._end(permit, is_permitted))
+        watching = asyncio.create_task(self._end(permit, is_permitted, revoked))
         try:
             return await handler(request)
         finally:
@@ -104,7 +108,7 @@ class Guard:
             raise InvalidInput("acting as another user needs that user's name, and printable names", hint="add --as USER")
         return User(name, tuple(groups))
 
-    async def _end(self, permit: Permit, is_permitted: Callable[[], bool]) -> None:
+    async def _end(self, permit: Permit, is_permitted: Callable[[], bool], revoked: asyncio.Event) -> None:
         try:
             while not self._closing.is_set():
                 try:
@@ -112,6 +116,7 @@ class Guard:
                         await self._closing.wait()
                 except TimeoutError:
                     if not is_permitted():
+                        revoked.set()
                         return
         finally:
             permit.ended.set()

@@ -12,10 +12,13 @@ from veil.api.discovery import entries_of
 from veil.api.kinds import KINDS
 from veil.api.ports import Caller
 from veil.api.targets import RequestTarget
+from veil.client.kinds import GROUP
 from veil.errors import InvalidInput
 from veil.types import Obj
 
 _VERSION = "authorization.k8s.io/v1"
+_BY_NAME = {(kind.resource.group, kind.resource.plural): kind for kind in KINDS}
+_WITH_OWN_ROUTES = (GROUP, "metrics.k8s.io")
 
 
 class _Question(msgspec.Struct, rename="camel"):
@@ -93,12 +96,12 @@ def _question(asked: Obj) -> _Question:
         raise InvalidInput(f"spec: {error}") from error
 
 
-_BY_NAME = {(kind.resource.group, kind.resource.plural): kind for kind in KINDS}
-
-
 def _refusal(caller: Caller, authorizer: Authorizer, action: Action) -> str:
     """Adds what no role changes: some kinds cannot be written. kubectl names a namespace also for what is in none."""
     kind = _BY_NAME.get((action.group, action.resource))
+    is_served = kind is not None or action.path or action.group in _WITH_OWN_ROUTES or action.verb == "impersonate"
+    if caller.user is None and (not is_served or "*" in (action.resource, action.verb)):
+        return "name one verb, and a resource that this node serves"
     if kind is not None and not rights.allowed(caller, kind, action.verb, action.subresource):
         return "see the rights of each kind in the reference"
     if kind is not None and not kind.resource.namespaced and action.verb != "bind":

@@ -27,7 +27,7 @@ _VIEW_HINTS = {
 
 def check_create(caller: Caller, kind: Kind) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may create objects of ``kind``."""
-    if kind.needless or (kind.controllers_note and caller.controllers):
+    if _is_off_chain(caller, kind) or (kind.controllers_note and caller.controllers):
         return
     _writable(kind)
     if kind.controllers_create and not caller.controllers:
@@ -45,7 +45,7 @@ def check_delete(caller: Caller, kind: Kind) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may delete objects of ``kind``."""
     if kind.restarts:
         check_asks(caller, "restart")
-    if kind.restarts or kind.needless:
+    if kind.restarts or _is_off_chain(caller, kind):
         return
     _writable(kind)
     if kind.controllers_create and not caller.controllers:
@@ -61,7 +61,7 @@ def check_delete(caller: Caller, kind: Kind) -> None:
 
 def check_update(caller: Caller, kind: Kind, *, status: bool) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may update objects of ``kind``, or their ``status``."""
-    if kind.needless or (kind.cordons and not status and not caller.controllers):
+    if _is_off_chain(caller, kind) or (kind.cordons and not status and not caller.controllers):
         return
     _writable(kind)
     if caller.controllers or (kind.anchored and not status):
@@ -113,6 +113,13 @@ def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
     except (Forbidden, Rejected):
         return False
     return True
+
+
+def _is_off_chain(caller: Caller, kind: Kind) -> bool:
+    """True for a kind that users write past the chain. Controllers act for a namespace's editors, so they write no role."""
+    if kind.grants and caller.controllers:
+        raise Forbidden(f"{kind.resource.plural} are not for controllers", hint="use the node's own API")
+    return kind.grants or bool(kind.needless)
 
 
 def _hint(kind: Kind) -> str:

@@ -5,18 +5,17 @@ must not turn a binding on that the operator accepted as having no effect.
 """
 
 import uuid
+from collections.abc import Callable
+from dataclasses import dataclass, field
 
-from veil.access.built_in import BUILT_IN
+from veil.access.authorizer import Authorizer
 from veil.access.role_book import RoleBook, marked
 from veil.access.roles import ROLE_KINDS, RoleKey, binding_in, rules_in
-from veil.access.authorizer import Authorizer
 from veil.api.ports import Caller
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
 from veil.wire.names import LONG_NAME_MAX_CHARS
-from collections.abc import Callable
-from dataclasses import dataclass
 
 WITHOUT_EFFECT = "it was stored while roles had no effect, and still has none: delete it and create it again to make it count"
 NO_ACCOUNTS = "bindings for ServiceAccounts have no effect here: containers get no token for an API"
@@ -27,8 +26,8 @@ NO_AGGREGATION = "aggregationRule has no effect here: list the rules in the role
 class RoleWrites:
     """Writes into the book that ``book`` returns. An API without one only stores the objects."""
 
-    book: Callable[[], RoleBook | None]
-    authorizer: Authorizer
+    book: Callable[[], RoleBook | None] = lambda: None
+    authorizer: Authorizer = field(default_factory=Authorizer)
     store: ObjectStore
     clock: Clock
     random: Random
@@ -77,6 +76,12 @@ def check_changeable(key: RoleKey) -> None:
 
 def _check_key(key: RoleKey) -> None:
     name = key.name
-    if not isinstance(name, str) or len(name) > LONG_NAME_MAX_CHARS or not name.isprintable() or {*name} & {*"/%"} or name in "..":
+    if (
+        not isinstance(name, str)
+        or len(name) > LONG_NAME_MAX_CHARS
+        or not name.isprintable()
+        or {*name} & {*"/%"}
+        or name in ".."
+    ):
         message = f"must have at most {LONG_NAME_MAX_CHARS} printable characters, no / or %, and more than dots"
         raise ManifestInvalid([FieldError("metadata.name", message)])

@@ -3,6 +3,7 @@
 from typing import Any
 
 from veil.access.rules import Action
+from veil.api.access.guests import Guest
 from veil.api.ports import Caller
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
@@ -14,7 +15,10 @@ _WITH_TEMPLATES = ("Workload", "CronJob", "Revision")
 
 
 def reads_secrets(caller: Caller, namespace: str) -> bool:
-    return any(caller.may(Action(verb="get", group=group, resource="secrets", namespace=namespace)) for group in ("", GROUP))
+    """True if ``caller`` may read the Secrets of ``namespace``."""
+    return not isinstance(caller, Guest) and any(
+        caller.may(Action(verb="get", group=group, resource="secrets", namespace=namespace)) for group in ("", GROUP)
+    )
 
 
 def as_permitted(caller: Caller, obj: Obj) -> Obj:

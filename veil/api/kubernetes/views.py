@@ -3,7 +3,8 @@
 import msgspec
 
 from veil.api.access.guest_backups import claim_for_guests
-from veil.api.access.guests import Guest, as_seen
+from veil.api.access.guests import as_seen
+from veil.api.access.secret_files import as_permitted, reads_secrets
 from veil.api.kinds import KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import LAST_APPLIED
@@ -30,9 +31,10 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 
     The stored object is not changed. Credentials are for controllers only.
     """
-    obj = as_seen(caller, obj)
+    whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
+        of = of and as_permitted(caller, of)
         shown = pod(obj, of)
         if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
             shown = bare_pods.running(of, shown)
@@ -40,15 +42,16 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:
-        return with_defaults(deployments.replica_set(obj, _present(obj, store)))
+        of = _present(whole, store)
+        return with_defaults(deployments.replica_set(obj, of and as_permitted(caller, of)))
     if kind.resource == CONTROLLERREVISIONS:
         of = store.find("Workload", obj["metadata"]["namespace"], obj["metadata"]["labels"][LABEL_WORKLOAD])
-        return controller_revisions.controller_revision(obj, of)
+        return controller_revisions.controller_revision(obj, of and as_permitted(caller, of))
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:
         shown = {**claims.shown(obj, store), "apiVersion": kind.resource.api_version}
-        return claim_for_guests(shown) if isinstance(caller, Guest) else shown
+        return shown if reads_secrets(caller, obj["metadata"]["namespace"]) else claim_for_guests(shown)
     if kind.stored == "CronJob":
         obj = {**obj, "status": runs.status(obj, _runs(obj, store))}
     if kind.stored != "Namespace":

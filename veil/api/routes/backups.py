@@ -3,7 +3,7 @@
 from aiohttp import web
 
 from veil.api.access.guest_backups import NOT_LISTED, report_for_guests
-from veil.api.access.guests import Guest
+from veil.api.access.secret_files import reads_secrets
 from veil.api.backups import BackupSource
 from veil.api.kinds import CLAIM
 from veil.api.routes.backend import Backend
@@ -39,7 +39,7 @@ class BackupRoutes:
 
     async def _list(self, request: web.Request) -> web.Response:
         source, namespace, name = self._asked(request)
-        if isinstance(self._backend.caller, Guest):  # a listing runs restic with the namespace's login
+        if not reads_secrets(self._backend.of(request).caller, namespace):  # a listing runs restic with the namespace's login
             notes = [NOT_LISTED] if request.query.get("list") else []
             return reply(report_for_guests(source.report(namespace, name)) | {"notes": notes})
         return reply(await source.listed(namespace, name) if request.query.get("list") else source.report(namespace, name))

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from veil.access.rules import Action
 from veil.api import watches
-from veil.api.access.actions import OBJECTS_ROUTE
+from veil.api.access.actions import OBJECTS_ROUTE, action_on
 from veil.api.access.guests import Guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
@@ -120,6 +120,7 @@ class ObjectRoutes:
         for obj in self._verbs.select(self._caller, target, request.query):
             metadata = obj["metadata"]
             one = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
+            self._sources.authorizer.check(self._caller.user, action_on(one, "deletecollection"))
             await self._delete_one(one, options, {**asked, "preconditions": {}})
         return reply(SUCCESS)
 
@@ -134,7 +135,9 @@ class ObjectRoutes:
         last = served(self._caller, target.kind, live, self._sources.store)
         if not options.dry_run:
             grace_s = asked.get("gracePeriodSeconds")
-            await self._backend.restarts.replace(live, grace_s=grace_s if isinstance(grace_s, int) and grace_s >= 0 else None)
+            await self._backend.restarts.replace(
+                live, grace_s=grace_s if isinstance(grace_s, int) and grace_s >= 0 else None, user=self._caller.person
+            )
         return last
 
     def _written(self, request: web.Request, kind: Kind, written: Written) -> web.Response:

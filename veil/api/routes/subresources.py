@@ -72,18 +72,20 @@ class Subresources:
 
     async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         rights.check_asks(self._caller, target.subresource)
-        instance = self._instance(target)
+        instance, user = self._instance(target), self._caller.person
         if target.subresource == "restart":
             if request.method != "POST":
                 raise not_allowed()
-            await self._backend.restarts.begin(instance)
+            await self._backend.restarts.begin(instance, user=user)
             return reply(SUCCESS)
         if target.subresource == "portforward":
-            return await forwards.respond(request, self._sources.execs, instance, self._backend.closing)
-        begin = partial(execs.run, self._sources.execs, instance)
+            return await forwards.respond(
+                request, partial(self._sources.execs.open_port, instance, user=user), self._backend.closing
+            )
+        begin = partial(execs.run, self._sources.execs, instance, user)
         if target.subresource == "attach":
             begin = partial(attach, self._sources.logs, instance)
-        return await execs.respond(request, begin, self._backend.closing)
+        return await execs.respond(request, begin, self._backend.closing, lambda: self._caller.visible(instance))
 
     async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:
         """By name alone: a placement that is too old to be listed can still be audited."""

@@ -17,7 +17,7 @@ from veil.api.ports import ExecSource
 from veil.api.status import status_of
 from veil.api.streams.channels import ERROR, RESIZE, STDIN, StreamChannels, open_channels
 from veil.api.targets import is_true
-from veil.errors import InvalidInput, VeilError
+from veil.errors import Forbidden, InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
 from veil.wire.peers.execs import COMMAND_MAX_WORDS
@@ -28,7 +28,7 @@ Query = MultiMapping[str]
 
 
 async def respond(
-    request: web.Request, begin: Callable[[Query], Awaitable[ExecSession]], closing: asyncio.Event
+    request: web.Request, begin: Callable[[Query], Awaitable[ExecSession]], closing: asyncio.Event, is_visible: Callable[[], bool]
 ) -> web.StreamResponse:
     """Speaks with what ``begin`` makes of the query until it ends, the client goes, or the server closes. Raises Rejected."""
     channels = await open_channels(request)
@@ -40,6 +40,8 @@ async def respond(
         return channels.response
     try:
         await _speak(channels, session, wants_input=is_true(request.query.get("stdin", "")), closing=closing)
+        if closing.is_set() and not is_visible():
+            raise Forbidden("you no longer have permission for this session")
     except VeilError as error:
         await channels.send(ERROR, msgspec.json.encode(status_of(error)))
     finally:
@@ -51,13 +53,13 @@ async def respond(
     return channels.response
 
 
-async def run(source: ExecSource, instance: Obj, query: Query) -> ExecSession:
+async def run(source: ExecSource, instance: Obj, user: str, query: Query) -> ExecSession:
     """Starts the command that the query asks for. Raises InvalidInput, and what ``source`` does."""
     command = query.getall("command", [])
     if not command or len(command) > COMMAND_MAX_WORDS:
         raise InvalidInput(f"command: must have 1 to COMMAND_MAX_WORDS={COMMAND_MAX_WORDS} words", hint="name one after --")
     tty = is_true(query.get("tty", ""))
-    return await source.open_exec(instance, container=query.get("container", ""), command=command, tty=tty)
+    return await source.open_exec(instance, container=query.get("container", ""), command=command, tty=tty, user=user)
 
 
 async def _speak(channels: StreamChannels, session: ExecSession, *, wants_input: bool, closing: asyncio.Event) -> None:

@@ -15,13 +15,11 @@ from typing import Protocol
 
 from aiohttp import WSMsgType, web
 
-from veil.api.ports import ExecSource
 from veil.api.status import Rejected
 from veil.api.streams import spdy, spdy_upgrade
 from veil.api.streams.websockets import PatientSocket
 from veil.errors import InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
-from veil.types import Obj
 
 log = logging.getLogger(__name__)
 
@@ -42,14 +40,15 @@ WAITING_MAX = 64
 
 MESSAGE_MAX_BYTES = 1 << 20
 
+OpenPort = Callable[[int], Awaitable[ExecSession]]
 Send = Callable[[bytes], Awaitable[None]]
 
 
-async def respond(request: web.Request, source: ExecSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
+async def respond(request: web.Request, open_port: OpenPort, closing: asyncio.Event) -> web.StreamResponse:
     """Carries connections until the client goes, or the server closes. Raises Rejected, InvalidInput."""
     if spdy_upgrade.is_asked_for(request):
         connection = await spdy_upgrade.upgrade(request, STREAMS)
-        await _carry(_Streams(connection, source, instance), closing)
+        await _carry(_Streams(connection, open_port), closing)
         return connection.response
     if request.headers.get("Upgrade", "").lower() != "websocket":
         hint = "use `veil port-forward` or `kubectl port-forward`"
@@ -58,9 +57,9 @@ async def respond(request: web.Request, source: ExecSource, instance: Obj, closi
     socket = PatientSocket(protocols=PROTOCOLS, max_msg_size=MESSAGE_MAX_BYTES)
     await socket.prepare(request)
     if socket.ws_protocol == TUNNEL:
-        await _carry(_Streams(_Messages(socket), source, instance), closing)
+        await _carry(_Streams(_Messages(socket), open_port), closing)
     else:
-        await _carry(_Channels(socket, source, instance, ports), closing)
+        await _carry(_Channels(socket, open_port, ports), closing)
     await socket.close()
     return socket
 
@@ -131,10 +130,9 @@ class _Carried:
 class _Channels:
     """Carries one connection for each port that was named. It ends with the last of them."""
 
-    def __init__(self, socket: web.WebSocketResponse, source: ExecSource, instance: Obj, ports: list[int]) -> None:
+    def __init__(self, socket: web.WebSocketResponse, open_port: OpenPort, ports: list[int]) -> None:
         self._socket = socket
-        self._source = source
-        self._instance = instance
+        self._open_port = open_port
         self._ports = ports
         self._carried = [_Carried(self._sender(2 * index)) for index in range(len(ports))]
         self._tasks: list[asyncio.Task[None]] = []
@@ -163,7 +161,7 @@ class _Channels:
 
     async def _carry(self, index: int) -> None:
         try:
-            await self._carried[index].run(self._source.open_port(self._instance, self._ports[index]))
+            await self._carried[index].run(self._open_port(self._ports[index]))
         except VeilError as error:
             await self._sender(2 * index + 1)(_said(error))
 
@@ -205,11 +203,10 @@ class _Messages:
 class _Streams:
     """Carries as many connections as the client opens. Each has two streams with one ``requestid``: errors first, then data."""
 
-    def __init__(self, pipe: _Pipe, source: ExecSource, instance: Obj) -> None:
+    def __init__(self, pipe: _Pipe, open_port: OpenPort) -> None:
         self._send = pipe.send
         self._pipe = pipe
-        self._source = source
-        self._instance = instance
+        self._open_port = open_port
         self._frames = spdy.Frames()
         self._errors: dict[str, int] = {}
         """Streams for errors that wait for their connection, by request."""
@@ -267,7 +264,7 @@ class _Streams:
     async def _carry(self, carried: _Carried, stream: int, errors: int, port: int) -> None:
         said = b""
         try:
-            await carried.run(self._source.open_port(self._instance, port))
+            await carried.run(self._open_port(port))
         except VeilError as error:
             said = _said(error)
         await self._send(spdy.data(errors, said, is_last=True) + spdy.data(stream, b"", is_last=True))

@@ -64,8 +64,10 @@ _INSTEAD = {
 """Kinds of Kubernetes that nobody writes here, and the way out."""
 
 NEEDLESS = {
+    "ServiceAccount": "containers get no token for an API",
     **dict.fromkeys(
-        ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), "containers get no token for an API"
+        ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"),
+        "containers get no token for an API, and roles for people are applied with kubectl",
     ),
     "PodDisruptionBudget": "Veil drains nodes one replica at a time",
     "StorageClass": "persistent data is in directories of nodes",

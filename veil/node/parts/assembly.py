@@ -20,11 +20,13 @@ from veil.node.parts.traffic import make_traffic
 from veil.node.parts.upkeep import make_upkeep
 from veil.node.pools.capability import PoolsCapability
 from veil.node.renewal.capability import RenewalCapability
+from veil.node.roles.capability import RolesCapability
 from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
+    RolesCapability,
     GitOpsCapability,
     BackupCapability,
     AutoscalingCapability,

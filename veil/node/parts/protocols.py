@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from functools import partial
 
+from veil.access.users import User
 from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
@@ -82,9 +83,9 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
     )
 
 
-def _note_session(state: ClusterState, peer: PeerId, key: ReplicaKey, what: str) -> None:
-    """Logs that the home node ``peer`` does ``what`` for a user. That node's own access log names the user."""
+def _note_session(state: ClusterState, peer: PeerId, key: ReplicaKey, what: str, user: str) -> None:
+    """Logs that the home node ``peer`` does ``what`` for ``user``. Only that node vouches for the name."""
     namespace, workload = state.view.names(key.object_id)
     name = instance_name(workload, key.generation, key.replica) if workload else key.text
     on = {"resource": "instances", "apiGroup": GROUP, "namespace": namespace, "name": name, "subresource": what}
-    state.access_log.note("create", user=f"node:{peer_id_text(peer)}", code=None, on=on)
+    state.access_log.note("create", user=f"node:{peer_id_text(peer)}", code=None, on=on, acts_as=User(user) if user else None)

@@ -4,13 +4,14 @@ A connection to one of its ports is such a session, too, and so is the end of on
 
 Over the mesh a session is a sequence of requests. Output is waited for in one while input goes in others; a session that nobody
 asks after for SESSION_IDLE_S is ended. A node that may do this is as good as in the container. So whether it may is looked up
-for every request, and the winner notes which node it was.
+for every request, and the winner notes which node it was, and which user that node names.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from typing import TypeVar
 
 from veil.access.access import Access
 from veil.agent.ports import SessionSource
@@ -22,17 +23,21 @@ from veil.node.instances.location import placed
 from veil.node.peers.shares import MemberSlots
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
-from veil.wire.codec import decode, encode
+from veil.wire import compatibility
+from veil.wire.codec import Message, decode, decode_one_of, encode
 from veil.wire.peers.execs import (
     ERROR_MAX_CHARS,
     EXEC_CHUNK_MAX_BYTES,
+    USER_MAX_CHARS,
     ExecInput,
     ExecNext,
     ExecOpen,
     ExecOutput,
+    ForUser,
     PortOpen,
     RestartOne,
 )
+from veil.wire.presence import knows
 
 log = logging.getLogger(__name__)
 
@@ -49,6 +54,8 @@ WAIT_S = 1.0
 """How long the winner waits for output before it answers with none."""
 
 DEADLINE_S = 10.0
+
+_Q = TypeVar("_Q", bound=Message)
 
 
 @dataclass(slots=True)
@@ -71,7 +78,7 @@ class MeshExecs:
         sessions: SessionSource,
         access: Access,
         random: Random,
-        note: Callable[[PeerId, ReplicaKey, str], None] = lambda peer, key, what: None,
+        note: Callable[[PeerId, ReplicaKey, str, str], None] = lambda peer, key, what, user: None,
     ) -> None:
         self._note = note
         self._identity = identity
@@ -91,7 +98,7 @@ class MeshExecs:
         ):
             mesh.serve(protocol, _with_errors(serve))
 
-    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str = "") -> ExecSession:
         """Starts a command in the Instance.
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, InvalidInput, ContainerFailed, Unavailable.
@@ -109,10 +116,10 @@ class MeshExecs:
             command=tuple(command),
             tty=tty,
         )
-        await _ask(self._mesh, peer, OPEN, question)
+        await _ask(self._mesh, peer, OPEN, self._named(question, user, peer))
         return _Remote(self._mesh, peer, question.session)
 
-    async def open_port(self, instance: Obj, port: int) -> ExecSession:
+    async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
         """Connects to the Instance's ``port``.
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, ContainerFailed, Unavailable.
@@ -124,10 +131,10 @@ class MeshExecs:
         question = PortOpen(
             session=self._random.bytes(16), object_id=key.object_id, generation=key.generation, replica=key.replica, port=port
         )
-        await _ask(self._mesh, peer, PORT, question)
+        await _ask(self._mesh, peer, PORT, self._named(question, user, peer))
         return _Remote(self._mesh, peer, question.session)
 
-    async def restart(self, instance: Obj, *, grace_s: int | None = None) -> ExecSession:
+    async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
         """Ends the Instance and begins it anew. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
@@ -140,8 +147,14 @@ class MeshExecs:
             replica=key.replica,
             grace_s=grace_s,
         )
-        await _ask(self._mesh, peer, RESTART, question)
+        await _ask(self._mesh, peer, RESTART, self._named(question, user, peer))
         return _Remote(self._mesh, peer, question.session)
+
+    def _named(self, question: Message, user: str, peer: PeerId) -> Message:
+        """Returns the question with its user's name, if there is one and ``peer`` can read it."""
+        if user and any(one.peer == peer and knows(compatibility.ROLES, one.metadata) for one in self._mesh.members()):
+            return ForUser(user=user[:USER_MAX_CHARS], question=encode(question))
+        return question
 
     async def close(self) -> None:
         """Ends all sessions that are served."""
@@ -152,25 +165,25 @@ class MeshExecs:
     # what others ask
 
     async def _serve_open(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question = decode(payload, ExecOpen)
+        question, user = _with_user(payload, ExecOpen)
         key = self._admit(OPEN, peer, question)
         log.info("%s runs a command in %s", peer_id_text(peer), key.text)
-        self._note(peer, key, "exec")
+        self._note(peer, key, "exec", user)
         opening = self._sessions.open_exec(key, question.container, question.command, tty=question.tty)
         return await self._keep(question.session, peer, key, opening)
 
     async def _serve_port(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question = decode(payload, PortOpen)
+        question, user = _with_user(payload, PortOpen)
         key = self._admit(PORT, peer, question)
         log.info("%s connects to port %d of %s", peer_id_text(peer), question.port, key.text)
-        self._note(peer, key, "portforward")
+        self._note(peer, key, "portforward", user)
         return await self._keep(question.session, peer, key, self._sessions.open_port(key, question.port))
 
     async def _serve_restart(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question = decode(payload, RestartOne)
+        question, user = _with_user(payload, RestartOne)
         key = self._admit(RESTART, peer, question)
         log.info("%s restarts %s", peer_id_text(peer), key.text)
-        self._note(peer, key, "restart")
+        self._note(peer, key, "restart", user)
 
         async def begin() -> ExecSession:
             return self._sessions.restart(key, grace_s=question.grace_s)
@@ -260,6 +273,12 @@ class MeshExecs:
         task.add_done_callback(self._ending.discard)
 
 
+def _with_user(payload: bytes, kind: type[_Q]) -> tuple[_Q, str]:
+    """Returns a question, and its user's name if it has one. Raises WireInvalid."""
+    outer = decode_one_of(payload, kind, ForUser)
+    return (decode(outer.question, kind), outer.user) if isinstance(outer, ForUser) else (decode(payload, kind), "")
+
+
 def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Callable[[PeerId, bytes], Awaitable[bytes]]:
     """Errors of the house as answers: the mesh would only say that there was none."""
 
@@ -273,9 +292,7 @@ def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Cal
     return answer
 
 
-async def _ask(
-    mesh: Mesh, peer: PeerId, protocol: str, question: ExecOpen | PortOpen | RestartOne | ExecInput | ExecNext
-) -> ExecOutput:
+async def _ask(mesh: Mesh, peer: PeerId, protocol: str, question: Message) -> ExecOutput:
     """Raises what the winner's answer says."""
     output = decode(await mesh.request(peer, protocol, encode(question), deadline_s=DEADLINE_S), ExecOutput)
     if output.error:

@@ -12,6 +12,7 @@ EXEC_CHUNK_MAX_BYTES = 64 * 1024
 COMMAND_MAX_WORDS = 256
 WORD_MAX_CHARS = 16 * 1024
 ERROR_MAX_CHARS = 500
+USER_MAX_CHARS = 320
 
 Cells = Annotated[int, Meta(ge=0, le=10_000)]
 
@@ -51,6 +52,13 @@ class RestartOne(Message, frozen=True, tag="veil/restart-one.1"):
     replica: Index
     grace_s: UInt | None = None
     """The most that its containers are given to end; None for what their template says."""
+
+
+class ForUser(Message, frozen=True, tag="veil/for-user.1"):
+    """Wraps an ExecOpen, a PortOpen or a RestartOne with the name of its user, for the winner's access log."""
+
+    user: Annotated[str, Meta(max_length=USER_MAX_CHARS)]
+    question: bytes
 
 
 class ExecInput(Message, frozen=True, tag="veil/exec-input.1"):

@@ -1,6 +1,6 @@
 """Lets the nodes of one organisation fetch each other's roles and bindings. A node keeps them on its disk in the same form."""
 
-from typing import Annotated, Literal
+from typing import Annotated
 
 from msgspec import Meta
 
@@ -14,7 +14,7 @@ _Namespace = Annotated[str, Meta(max_length=63)]
 class RoleRecord(Message, frozen=True, tag="veil/role-record.1"):
     """Holds the last state of one role or binding."""
 
-    kind: Literal["Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"]
+    kind: Annotated[str, Meta(max_length=63)]
     name: Annotated[str, Meta(min_length=1, max_length=LONG_NAME_MAX_CHARS)]
     created: UInt
     """Unix time in milliseconds, but later than all that the writer knew of this name. The same holds for ``changed``."""

@@ -1,0 +1,97 @@
+"""Implements `veil auth`, which asks the node who the user is and what the user may do."""
+
+from typing import Any
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.examples import examples
+from veil.cli.groups import CommandGroup
+
+_REVIEWS = "/apis/authorization.k8s.io/v1"
+
+
+@click.group(cls=CommandGroup)
+def auth() -> None:
+    """Show who you are, and what you may do."""
+
+
+@auth.command()
+@click.pass_obj
+def whoami(connection: NodeConnection) -> None:
+    """Show your name, your groups and the node's organisation."""
+    user = _review(connection, "/apis/authentication.k8s.io/v1/selfsubjectreviews", {})["userInfo"]
+    for label, values in {"user": [user["username"]], "groups": user["groups"], **user.get("extra", {})}.items():
+        click.echo(f"{label + ':':14}{', '.join(values)}")
+
+
+@auth.command(
+    "can-i",
+    epilog=examples(
+        {
+            "ask about one action": "veil auth can-i delete workload/hello -n shop",
+            "ask about a shell": "veil auth can-i create instances --subresource exec",
+            "list what another user may do": "veil --as oidc:ada auth can-i --list",
+        }
+    ),
+)
+@click.argument("verb", default="")
+@click.argument("resource", default="")
+@click.option("--subresource", default="", help="a part of the resource, such as log, exec or scale")
+@click.option("--list", "lists", is_flag=True, help="list everything that you may do")
+@click.option("-A", "--all-namespaces", is_flag=True, help="ask about all namespaces at once")
+@namespace_option
+@click.pass_obj
+def can_i(
+    connection: NodeConnection, verb: str, resource: str, subresource: str, lists: bool, all_namespaces: bool, namespace: str
+) -> None:
+    """Ask whether you may do something. The exit code is 1 for no.
+
+    RESOURCE is KIND, KIND/NAME, PLURAL.GROUP or a path such as /metrics.
+    """
+    if (verb or subresource) if lists else not resource:
+        raise click.UsageError("Give a verb and a resource, or --list.")
+    where = "" if all_namespaces else connection.namespace(namespace)
+    if lists:
+        _print_rules(_review(connection, f"{_REVIEWS}/selfsubjectrulesreviews", {"namespace": where}))
+        return
+    if resource.startswith("/"):
+        spec = {"nonResourceAttributes": {"verb": verb, "path": resource}}
+    else:
+        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_named(resource)}}
+    answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec)
+    click.echo("yes" if answer["allowed"] else f"no - {answer['reason']}")
+    if not answer["allowed"]:
+        click.get_current_context().exit(1)
+
+
+def _named(text: str) -> dict[str, str]:
+    """Raises ConfigInvalid for an unknown kind."""
+    from veil.client.kinds import NEEDLESS, ROLES, find
+
+    word, _, name = text.partition("/")
+    if "." in word:
+        plural, _, group = word.partition(".")
+        return {"group": group, "resource": plural, "name": name}
+    found = next((one for one in (*ROLES, *NEEDLESS) if word.lower() in (one.plural, one.kind.lower())), None) or find(word)
+    return {"group": found.group, "resource": found.plural, "name": name}
+
+
+def _print_rules(status: Any) -> None:
+    from veil.cli.output import print_table
+
+    rows = [
+        [" ".join(rule.get(key, ())) for key in ("resources", "apiGroups", "resourceNames", "verbs")]
+        for rule in status["resourceRules"]
+    ]
+    rows += [[path, "", "", " ".join(rule["verbs"])] for rule in status["nonResourceRules"] for path in rule["nonResourceURLs"]]
+    print_table(["RESOURCE", "GROUP", "NAMES", "VERBS"], sorted(rows))
+
+
+def _review(connection: NodeConnection, path: str, spec: object) -> Any:
+    import msgspec
+
+    from veil.client.requests import Call
+
+    with connection.client() as client:
+        return client.send(Call(method="POST", path=path, body=msgspec.json.encode({"spec": spec})))["status"]
