@@ -28,7 +28,7 @@ IN_EFFECT = "veil.dev/in-effect"
 
 
 class RoleBook:
-    """Keeps its files in ``folder``. ``life_of`` tells a namespace from earlier ones of its name, and is None for a missing one."""
+    """Keeps its files in ``folder``. ``life_of`` tells a namespace from earlier ones of its name; None if it is missing."""
 
     def __init__(self, folder: Path, store: ObjectStore, life_of: Callable[[str], bytes | None], clock: Clock) -> None:
         self._folder = folder

@@ -1,12 +1,13 @@
 """Defines the client that commands use. It reports a missing object in the words of `veil`, where the API uses kubectl's."""
 
 import re
+from dataclasses import replace
 
 from veil.cli.hints import in_namespace
 from veil.cli.missing import ObjectMissing
 from veil.client.blocking import BlockingClient
-from veil.client.kinds import RESOURCES
-from veil.client.requests import Call
+from veil.client.kinds import NAMESPACES, RESOURCES
+from veil.client.requests import PERMITTED, Call
 from veil.errors import NotFound, VeilError
 from veil.types import Obj
 
@@ -18,6 +19,8 @@ class CommandClient(BlockingClient):
     """Raises "there is no workload x in namespace y", with a hint, for 'workloads.veil.dev "x" not found'."""
 
     def send(self, call: Call) -> Obj:
+        if call.method == "GET" and call.path == NAMESPACES.path():  # hints send every user to `veil get namespaces`
+            call = replace(call, query={**call.query, PERMITTED: "true"})
         try:
             return super().send(call)
         except VeilError as error:

@@ -58,6 +58,7 @@ SECTIONS = {
         "login": ("signin.login", "sign in with your organisation's account"),
         "logout": ("signin.logout", "end your session"),
         "token": ("signin.token", "create, list and revoke tokens for programs"),
+        "auth": ("signin.auth", "show who you are, and what you may do"),
     },
     "Found a cluster": {
         "found": ("founding.found", "found a cluster on this machine"),

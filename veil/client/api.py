@@ -187,7 +187,9 @@ class ApiClient:
         headers = {"Accept": call.accept, "Content-Type": call.content_type} | self._config.authorization
         base = "http://localhost" if self._config.socket else self._config.server
         body = None if call.body is None else io.BytesIO(call.body)
-        return self._open().request(call.method, base + call.target, data=body, headers=headers, timeout=timeout)
+        return self._open().request(
+            call.method, base + call.target, data=body, headers=[*headers.items(), *call.headers], timeout=timeout
+        )
 
     def _open(self) -> aiohttp.ClientSession:  # noqa: TID251 - the user names the node
         if self._session is None:

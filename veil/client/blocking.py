@@ -231,7 +231,10 @@ class BlockingClient:
         if call.body is not None:
             headers["Content-Type"] = call.content_type
         headers |= self._config.authorization
-        connection.request(call.method, call.target, body=call.body, headers=headers)
+        sent: Any = http.client.HTTPMessage()  # unlike a dict, it keeps a repeated name
+        for name, value in (*headers.items(), *((name, text.encode().decode("latin-1")) for name, text in call.headers)):
+            sent[name] = value
+        connection.request(call.method, call.target, body=call.body, headers=sent)
 
     @contextmanager
     def _stream(self, call: Call, quiet_s: float | None, *, patient: bool = False) -> Iterator[http.client.HTTPResponse]:

@@ -81,7 +81,7 @@ def load(path: Path | None = None, context: str = "") -> KubeConfig:
         raise ConfigInvalid(f"{path}: the server {server!r} is not https:// or unix://", hint=_HINT)
     if other := [key for key in _ANOTHER_USER if user.get(key)]:
         raise ConfigInvalid(
-            f"{path}: the user {chosen['user']!r} has {other[0]}, and Veil does not act as another user or group",
+            f"{path}: the user {chosen['user']!r} has {other[0]}, and `veil` does not act as another user or group",
             hint="remove it to act with the token's own rights",
         )
     token = user.get("token")

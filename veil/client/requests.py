@@ -37,6 +37,8 @@ class Call:
     body: bytes | None = None
     content_type: str = "application/json"
     accept: str = "application/json"
+    headers: tuple[tuple[str, str], ...] = ()
+    """Further headers; a name can occur several times."""
 
     @property
     def target(self) -> str:

@@ -7,7 +7,9 @@ import click
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.examples import examples
 from veil.cli.groups import CommandGroup
+from veil.errors import ConfigInvalid
 
+_MYSELF = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 _REVIEWS = "/apis/authorization.k8s.io/v1"
 
 
@@ -20,7 +22,7 @@ def auth() -> None:
 @click.pass_obj
 def whoami(connection: NodeConnection) -> None:
     """Show your name, your groups and the node's organisation."""
-    user = _review(connection, "/apis/authentication.k8s.io/v1/selfsubjectreviews", {})["userInfo"]
+    user = _review(connection, _MYSELF, {})["userInfo"]
     for label, values in {"user": [user["username"]], "groups": user["groups"], **user.get("extra", {})}.items():
         click.echo(f"{label + ':':14}{', '.join(values)}")
 
@@ -31,7 +33,7 @@ def whoami(connection: NodeConnection) -> None:
         {
             "ask about one action": "veil auth can-i delete workload/hello -n shop",
             "ask about a shell": "veil auth can-i create instances --subresource exec",
-            "list what another user may do": "veil --as oidc:ada auth can-i --list",
+            "list what another user may do": "veil auth can-i --list --as oidc:ada",
         }
     ),
 )
@@ -40,10 +42,20 @@ def whoami(connection: NodeConnection) -> None:
 @click.option("--subresource", default="", help="a part of the resource, such as log, exec or scale")
 @click.option("--list", "lists", is_flag=True, help="list everything that you may do")
 @click.option("-A", "--all-namespaces", is_flag=True, help="ask about all namespaces at once")
+@click.option("--as", "user", default="", help="ask for this user")
+@click.option("--as-group", "groups", multiple=True, help="a group of that user; can be repeated")
 @namespace_option
 @click.pass_obj
 def can_i(
-    connection: NodeConnection, verb: str, resource: str, subresource: str, lists: bool, all_namespaces: bool, namespace: str
+    connection: NodeConnection,
+    verb: str,
+    resource: str,
+    subresource: str,
+    lists: bool,
+    all_namespaces: bool,
+    user: str,
+    groups: tuple[str, ...],
+    namespace: str,
 ) -> None:
     """Ask whether you may do something. The exit code is 1 for no.
 
@@ -52,17 +64,28 @@ def can_i(
     if (verb or subresource) if lists else not resource:
         raise click.UsageError("Give a verb and a resource, or --list.")
     where = "" if all_namespaces else connection.namespace(namespace)
+    other = _acting_as(connection, user, groups) if user or groups else ()
     if lists:
-        _print_rules(_review(connection, f"{_REVIEWS}/selfsubjectrulesreviews", {"namespace": where}))
+        _print_rules(_review(connection, f"{_REVIEWS}/selfsubjectrulesreviews", {"namespace": where}, other))
         return
     if resource.startswith("/"):
         spec = {"nonResourceAttributes": {"verb": verb, "path": resource}}
     else:
         spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_named(resource)}}
-    answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec)
+    answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec, other)
     click.echo("yes" if answer["allowed"] else f"no - {answer['reason']}")
     if not answer["allowed"]:
         click.get_current_context().exit(1)
+
+
+def _acting_as(connection: NodeConnection, user: str, groups: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
+    """Returns the headers. Raises ConfigInvalid if the node ignores them: it would answer for the sender."""
+    if not all(name and name.isprintable() for name in (user, *groups)):
+        raise ConfigInvalid("--as and --as-group need printable names, and --as-group needs --as", hint="add --as USER")
+    headers = (("Impersonate-User", user), *(("Impersonate-Group", group) for group in groups))
+    if _review(connection, _MYSELF, {}, headers)["userInfo"]["username"] != user.strip():
+        raise ConfigInvalid("this node has no roles, and cannot answer for another user", hint="update the node")
+    return headers
 
 
 def _named(text: str) -> dict[str, str]:
@@ -78,20 +101,20 @@ def _named(text: str) -> dict[str, str]:
 
 
 def _print_rules(status: Any) -> None:
-    from veil.cli.output import print_table
+    from veil.cli.output import columns
 
     rows = [
         [" ".join(rule.get(key, ())) for key in ("resources", "apiGroups", "resourceNames", "verbs")]
         for rule in status["resourceRules"]
     ]
     rows += [[path, "", "", " ".join(rule["verbs"])] for rule in status["nonResourceRules"] for path in rule["nonResourceURLs"]]
-    print_table(["RESOURCE", "GROUP", "NAMES", "VERBS"], sorted(rows))
+    click.echo("\n".join(columns(["RESOURCE", "GROUP", "NAMES", "VERBS"], sorted(rows))))
 
 
-def _review(connection: NodeConnection, path: str, spec: object) -> Any:
+def _review(connection: NodeConnection, path: str, spec: object, headers: tuple[tuple[str, str], ...] = ()) -> Any:
     import msgspec
 
     from veil.client.requests import Call
 
     with connection.client() as client:
-        return client.send(Call(method="POST", path=path, body=msgspec.json.encode({"spec": spec})))["status"]
+        return client.send(Call(method="POST", path=path, headers=headers, body=msgspec.json.encode({"spec": spec})))["status"]
