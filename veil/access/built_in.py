@@ -70,6 +70,7 @@ FOR_EVERY_USER = (
     Rule(verbs=("get",), paths=("/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/healthz", "/livez", "/readyz")),
     *_rules("create", {"authorization.k8s.io": "selfsubjectaccessreviews selfsubjectrulesreviews"}),
     *_rules("create", {"authentication.k8s.io": "selfsubjectreviews"}),
+    Rule(verbs=("get", "post", "delete"), paths=("/tokens", "/tokens/*")),  # their routes ask for the rights to bindings
 )
 
 WITH_ANY_ROLE = (

@@ -4,6 +4,9 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from veil.api.access.guard import Guard
+from veil.api.access.guests import Guest
+from veil.api.routes.sign_in import SignInRoutes
+from veil.api.routes.tokens import TokenRoutes
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
@@ -32,4 +35,8 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)
+    sign_ins, caller = backend.sources.sign_ins, backend.caller
+    if sign_ins is not None and not caller.controllers and not isinstance(caller, Guest):
+        SignInRoutes(sign_ins).add_to(app.router)
+        TokenRoutes(backend, sign_ins.tokens).add_to(app.router)
     return app

@@ -13,6 +13,7 @@ from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
+from veil.signin.sign_ins import SignIns
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random, SystemClock, SystemRandom
 
@@ -36,6 +37,7 @@ class ApiSources:
     backups: BackupSource | None = None
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None
+    sign_ins: SignIns | None = None
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)

@@ -8,7 +8,6 @@ ABOUT = "/sign-in"
 BROWSER = "/sign-in/browser"
 DEVICE = "/sign-in/device"
 SESSION = "/sign-in/session"
-SIGN_OUT = "/sign-out"
 TOKENS = "/tokens"
 
 SESSION_PREFIX = "veil-session-"

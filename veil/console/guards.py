@@ -85,13 +85,14 @@ def guard(
     cookie: Callable[[], str],
     found: web.RequestKey[G],
     *,
+    find: Callable[[Halves], G | None],
     pages: Collection[str],
     login: str,
     over: str,
 ) -> Middleware:
     """``pages`` are paths that anybody may read; ``login`` is where a session begins. ``found`` is what the session is for.
 
-    ``over``: what to do once a session is over.
+    ``find`` returns that. ``over``: what to do once a session is over.
     """
 
     @web.middleware
@@ -112,7 +113,7 @@ def guard(
         if request.path == login:
             return await handler(request)
         halves = halves_of(request, cookie())
-        visitor = sessions.find(halves)
+        visitor = find(halves)
         if visitor is None:
             return refusal(401, f"this session is over: {over}")
         request[found] = visitor

@@ -4,6 +4,7 @@
 differs is how people come in.
 """
 
+import asyncio
 import ssl
 from collections.abc import Collection
 
@@ -19,7 +20,7 @@ from veil.console.login import Login, Visitor
 from veil.console.relay import pass_on
 from veil.console.sessions import Halves, LoginSessions
 from veil.console.upstream import Upstream
-from veil.errors import ConfigInvalid, Forbidden, InvalidInput, Unavailable
+from veil.errors import ConfigInvalid, InvalidInput, Refused, Unavailable
 from veil.inbound.web_port import KEPT_S, WebPort
 from veil.types import Clock, Obj, Random, SystemClock, SystemRandom
 
@@ -32,6 +33,9 @@ BODY_MAX_BYTES = 1 << 20
 """As the node's API has it."""
 
 SHUTDOWN_TIMEOUT_S = 1.0
+
+RECHECK_S = 1.0
+"""How soon an open page learns that its token has ended."""
 
 _VISITOR = web.RequestKey("visitor", Visitor)
 
@@ -53,7 +57,7 @@ class Console:
         self._entrance = entrance
         self._sessions = LoginSessions[Visitor](clock or SystemClock(), random or SystemRandom())
         self._nodes: dict[str, Upstream] = {}
-        """By where each is reached: visitors with the same rights share one."""
+        """By where each is reached."""
         self._runner: web.AppRunner | None = None
         self._open_to_all: WebPort | None = None
         self._place = ConsoleAddress((), None, secure=False)
@@ -107,12 +111,16 @@ class Console:
     def _application(self) -> web.Application:
         over = "sign in again" if self._entrance is not None else "run `veil ui` again"
         names = pages.pages()
-        allowed = guard(lambda: self._place, self._sessions, self._cookie, _VISITOR, pages=names, login=LOGIN_PATH, over=over)
+        allowed = guard(lambda: self._place, self._sessions, self._cookie, _VISITOR, find=self._visitor, pages=names, login=LOGIN_PATH, over=over)
         app = web.Application(client_max_size=BODY_MAX_BYTES, middlewares=[allowed])
         app.on_response_prepare.append(give_headers)
 
         async def follow(request: web.Request) -> web.StreamResponse:
-            return await live.follow(request, self._node(request))
+            watching = asyncio.create_task(self._end_with_token(halves_of(request, self._cookie()), request[_VISITOR]))
+            try:
+                return await live.follow(request, self._node(request))
+            finally:
+                watching.cancel()
 
         async def apply(request: web.Request) -> web.StreamResponse:
             return await applying.respond(request, self._node(request), request[_VISITOR].config.namespace)
@@ -141,7 +149,18 @@ class Console:
         config = request[_VISITOR].config
         if config.server not in self._nodes:
             self._nodes[config.server] = Upstream(config)
-        return self._nodes[config.server]
+        return self._nodes[config.server].with_token_of(config)
+
+    def _visitor(self, halves: Halves) -> Visitor | None:
+        if self._entrance is None:
+            return self._sessions.find(halves)
+        return self._entrance.visitor(halves, None) or self._entrance.visitor(halves, self._sessions.find(halves))
+
+    async def _end_with_token(self, halves: Halves, visitor: Visitor) -> None:
+        if self._entrance is not None and visitor.user:
+            while self._entrance.visitor(halves, visitor) is not None:  # noqa: ASYNC110 - a token also ends by the clock
+                await asyncio.sleep(RECHECK_S)
+            self._sessions.end(halves)
 
     def _cookie(self) -> str:
         """Two consoles of one host share their cookies, and not their sessions."""
@@ -165,26 +184,32 @@ class Console:
         try:
             if "account" in given:
                 return web.json_response(self._entrance.text(given["account"], request.host))
+            if "provider" in given:
+                return web.json_response(await self._entrance.provider_page(request.host))
+            if "code" in given:
+                halves, user = await self._entrance.begin(given["code"], given.get("verifier", ""), request.host, request.remote or "")
+                self._note(request, user)
+                return self._opened(halves)
             visitor = await self._entrance.admit(given, request.host)
-            self._note(request, visitor)
+            self._note(request, visitor.user or visitor.account or "local")
             return self._opened(self._sessions.begin(visitor))
         except InvalidInput as error:
             return refusal(400, str(error))
-        except Forbidden as error:
+        except Refused as error:
             self._note(request, None)
             return refusal(403, str(error))
         except Unavailable as error:
             return refusal(503, str(error))
 
-    def _note(self, request: web.Request, visitor: Visitor | None) -> None:
+    def _note(self, request: web.Request, user: str | None) -> None:
         """That somebody signed in, or was refused."""
         if self._access_log is None:
             return
         source, agent = request.remote or "", request.headers.get("User-Agent", "")
-        if visitor is None:
+        if user is None:
             self._access_log.refused(SIGN_IN, path=LOGIN_PATH, source=source, agent=agent)
         else:
-            self._access_log.note(SIGN_IN, user=visitor.account or "local", code=200, path=LOGIN_PATH, source=source, agent=agent)
+            self._access_log.note(SIGN_IN, user=user, code=200, path=LOGIN_PATH, source=source, agent=agent)
 
     def _opened(self, halves: Halves) -> web.Response:
         response = web.json_response({"key": halves.key})
@@ -194,13 +219,20 @@ class Console:
         return response
 
     async def _end(self, request: web.Request) -> web.Response:
-        self._sessions.end(halves_of(request, self._cookie()))
+        halves = halves_of(request, self._cookie())
+        try:
+            if self._entrance is not None:
+                await self._entrance.end(halves)
+        except Unavailable as error:
+            return refusal(503, str(error))
+        finally:
+            self._sessions.end(halves)
         response = web.json_response({})
         response.del_cookie(self._cookie(), path="/", secure=self._place.secure)
         return response
 
     async def _about(self, request: web.Request) -> web.Response:
         """Which node it is, who asks, and the words for its reasons."""
-        config, account = request[_VISITOR]
+        config, account, user = request[_VISITOR]
         about = {"server": config.server, "context": config.context, "namespace": config.namespace, "version": __version__}
-        return web.json_response({**about, "account": account, "byCommand": self._entrance is None, "words": self._words})
+        return web.json_response({**about, "account": account, "user": user, "byCommand": self._entrance is None, "words": self._words})

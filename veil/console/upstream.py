@@ -1,6 +1,7 @@
 """Sends the console's requests to its node, with the kubeconfig's token and certificate authority, which no browser has."""
 
 from collections.abc import Mapping
+from copy import copy
 from typing import Any
 
 import aiohttp
@@ -10,7 +11,7 @@ from veil.access.log import SOURCE_HEADER
 from veil.client.blocking import unavailable
 from veil.client.connectors import CONNECT_TIMEOUT_S, connector
 from veil.client.kubeconfig import KubeConfig
-from veil.errors import VeilError
+from veil.errors import ConfigInvalid, VeilError
 
 FAILURES = (aiohttp.ClientError, TimeoutError, OSError)
 """What a request raises when the node is away."""
@@ -22,9 +23,14 @@ class Upstream:
     def __init__(self, config: KubeConfig) -> None:
         self._config = config
         self._base = "http://localhost" if config.socket is not None else config.server
-        token = {"Authorization": f"Bearer {config.token.reveal().decode()}"} if config.token else {}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
-        self._session = aiohttp.ClientSession(connector=connector(config), headers=token, timeout=timeout, auto_decompress=False)  # noqa: TID251 - the user names the node
+        self._session = aiohttp.ClientSession(connector=connector(config), timeout=timeout, auto_decompress=False)  # noqa: TID251 - the user names the node
+
+    def with_token_of(self, config: KubeConfig) -> "Upstream":
+        """Returns the same connections for another user of the node."""
+        other = copy(self)
+        other._config = config
+        return other
 
     async def close(self) -> None:
         await self._session.close()
@@ -34,18 +40,24 @@ class Upstream:
     ) -> Any:
         """A request's context manager. ``target``: path and query, as they were encoded; ``source``: the visitor's address.
         Raises FAILURES."""
-        sent = {**(headers or {}), SOURCE_HEADER: source}
+        sent = {**(headers or {}), **self._headers(source)}
         return self._session.request(method, self._url(target), headers=sent, data=body, allow_redirects=False)
 
     def open_socket(self, target: str, protocols: tuple[str, ...], *, source: str = "") -> Any:
         """A WebSocket's context manager. Raises FAILURES."""
-        return self._session.ws_connect(self._url(target), protocols=protocols, headers={SOURCE_HEADER: source}, max_msg_size=0)
+        return self._session.ws_connect(self._url(target), protocols=protocols, headers=self._headers(source), max_msg_size=0)
 
     def away(self, error: Exception) -> VeilError:
         """Which node does not answer, why, and what to do."""
         if isinstance(error, aiohttp.ClientConnectorCertificateError):
             return unavailable(self._config, error.certificate_error)
         return unavailable(self._config, error)
+
+    def _headers(self, source: str) -> dict[str, str]:
+        try:
+            return {**self._config.authorization, SOURCE_HEADER: source}
+        except ConfigInvalid as error:  # the kubeconfig's program
+            raise OSError(error.message) from error
 
     def _url(self, target: str) -> URL:
         return URL(self._base + target, encoded=True)

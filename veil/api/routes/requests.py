@@ -1,6 +1,6 @@
 """Reads the options and the body of a request: JSON, YAML for apply patches, or the protobuf of kubectl and client-go."""
 
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 from aiohttp import web
@@ -12,6 +12,11 @@ from veil.types import Obj
 
 API_BODY_MAX_BYTES = 1024 * 1024
 """The largest request body: a workload's body twice (kubectl keeps a copy in an annotation) and room to spare."""
+
+MESSAGE_MAX_BYTES = 32 * 1024
+"""The largest body of a sign-in, which strangers can send."""
+
+T = TypeVar("T")
 
 
 def media_type(request: web.Request) -> str:
@@ -52,6 +57,16 @@ async def object_in(request: web.Request) -> Obj:
     if not isinstance(body, dict):
         raise InvalidInput("the body must be a JSON object")
     return body
+
+
+async def message_in(request: web.Request, kind: type[T]) -> T:
+    """Returns the request's small JSON body as a ``kind``. Raises InvalidInput."""
+    if request.content_length is None or request.content_length > MESSAGE_MAX_BYTES or "Content-Encoding" in request.headers:
+        raise InvalidInput(f"the body needs a plain length of at most MESSAGE_MAX_BYTES={MESSAGE_MAX_BYTES}")
+    try:
+        return msgspec.json.decode(await request.read(), type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise InvalidInput(f"the body is not the expected JSON: {error}") from error
 
 
 def options_of(request: web.Request) -> Options:

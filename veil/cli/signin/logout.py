@@ -17,5 +17,5 @@ def logout(connection: NodeConnection) -> None:
     if config.token is None or not config.token.reveal().startswith(sign_in.SESSION_PREFIX.encode()):
         raise ConfigInvalid(f"the context {config.context} has no session", hint="`veil token revoke` ends a program's token")
     with connection.client() as client:
-        client.send(Call(method="POST", path=sign_in.SIGN_OUT))
+        client.send(Call(method="DELETE", path=sign_in.SESSION))
     click.echo(f"signed out at {config.server}")

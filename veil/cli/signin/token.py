@@ -10,7 +10,7 @@ from veil.cli.connection import NodeConnection, namespace_option, parse_duration
 from veil.cli.groups import CommandGroup
 from veil.cli.output import columns, dump
 from veil.client.requests import Call
-from veil.client.sign_in import TOKENS, TokenWish
+from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, TOKENS, TokenWish
 from veil.errors import ConfigInvalid
 from veil.printable import printable
 from veil.types import Obj, Secret
@@ -34,7 +34,7 @@ def create(
 ) -> None:
     """Create a token, and print it once. You can give it only permissions that you have.
 
-    The access log calls its user token:NAME. For example: `veil token create ci --role edit -n shop -o kubeconfig`.
+    The node adds random digits to NAME. For example: `veil token create ci --role edit -n shop -o kubeconfig`.
     """
     from veil.client import kubeconfig
 
@@ -79,6 +79,8 @@ def list_tokens(connection: NodeConnection, output: str | None) -> None:
 @click.pass_obj
 def revoke(connection: NodeConnection, name: str, output: str | None) -> None:
     """Revoke a token or a session. Its watches, logs and shells end too."""
+    if name.startswith((PROGRAM_PREFIX, SESSION_PREFIX)) and len(name.rpartition("-")[2]) > 32:  # the access log would get it
+        raise ConfigInvalid("that is a token, and not its name", hint="`veil token list` shows the names")
     revoked = _send(connection, Call(method="DELETE", path=f"{TOKENS}/{quote(name, safe='')}"))
     click.echo(dump(revoked, output) if output else f"token {name} revoked")
 

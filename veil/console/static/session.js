@@ -30,7 +30,7 @@ export const ask = async (path, { method = "GET", body, type = "application/json
 
 export const openSocket = (path, protocol) => new WebSocket(location.origin.replace("http", "ws") + path, [protocol, `veil.key.${key()}`]);
 
-/** What else than an address leads in here: `{node, token, wallet}`. Nothing where a command serves. */
+/** What else than an address leads in here: `{node, token, provider}`. Nothing where a command serves. */
 export const waysIn = () => ask("/session");
 
 const tell = (given) => ask("/session", { method: "POST", body: JSON.stringify(given) });
@@ -38,14 +38,38 @@ const tell = (given) => ask("/session", { method: "POST", body: JSON.stringify(g
 /** Begins a session with what proves that one may have it. */
 export const enter = async (given) => {
   localStorage.setItem(KEY, (await tell(given)).key);
+  providerProblem = "";
   dispatchEvent(new Event("veil-session-begun"));
 };
 
 /** The text that `account` signs to get in: `{nonce, text}`. */
 export const textFor = (account) => tell({ account });
 
-/** Uses the word in the address, if there is one. It works once, so it leaves the address and the history first. */
+const BEGUN = "veil.sign-in";
+
+/** Why the provider's page led to no session, if it did not. */
+export let providerProblem = "";
+
+/** Leaves for the organisation's provider. Only this tab can finish what it has begun. */
+export const leaveForProvider = async () => {
+  const { url, state, verifier } = await tell({ provider: "" });
+  sessionStorage.setItem(BEGUN, JSON.stringify({ state, verifier, screen: location.hash }));
+  location.assign(url);
+};
+
+const returnFromProvider = async (answer) => {
+  const begun = JSON.parse(sessionStorage.getItem(BEGUN));
+  sessionStorage.removeItem(BEGUN);
+  history.replaceState(null, "", `/${begun?.screen ?? ""}`);
+  if (answer.get("state") !== begun?.state) throw new Error("This tab did not begin that sign-in. Sign in again.");
+  if (!answer.has("code")) throw new Error(`The provider refuses: ${answer.get("error_description") ?? answer.get("error")}`);
+  await enter({ code: answer.get("code"), verifier: begun.verifier });
+};
+
+/** Uses the ticket or the provider's code in the address. Each works once, so it leaves the address and the history first. */
 export const begin = async () => {
+  const answer = new URLSearchParams(location.search);
+  if (answer.has("state")) return returnFromProvider(answer).catch(({ message }) => (providerProblem = message));
   const [, ticket] = location.hash.match(/^#ticket=(.+)$/) ?? [];
   if (!ticket) return;
   history.replaceState(null, "", "/");

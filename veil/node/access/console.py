@@ -13,6 +13,7 @@ from veil.errors import ConfigInvalid
 from veil.node.access.guests import Guests
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
+from veil.signin.sign_ins import SignIns
 from veil.types import Clock, Obj, Random
 
 log = logging.getLogger(__name__)
@@ -21,6 +22,7 @@ log = logging.getLogger(__name__)
 class ConsoleListener:
     """Serves the console for this node. ``words`` returns what reasons mean and what to do about them."""
 
+    # Many arguments: the console has a source for each way in.
     def __init__(
         self,
         settings: NodeSettings,
@@ -29,6 +31,7 @@ class ConsoleListener:
         *,
         chain_id: Callable[[], int],
         words: Callable[[], Obj],
+        sign_ins: SignIns | None = None,
         access_log: AccessLog | None = None,
         clock: Clock,
         random: Random,
@@ -38,6 +41,7 @@ class ConsoleListener:
         self._guests = guests
         self._chain_id = chain_id
         self._words = words
+        self._sign_ins = sign_ins
         self._access_log = access_log
         self._clock = clock
         self._random = random
@@ -56,6 +60,7 @@ class ConsoleListener:
             socket=self._endpoint.socket,
             guests=self._guests,
             texts=texts,
+            sign_ins=self._sign_ins,
         )
         self._console = Console(self._words(), entrance, access_log=self._access_log, clock=self._clock, random=self._random)
         self._guests.visiting = self._console.accounts

@@ -1,8 +1,9 @@
-"""People log in to this node's console with its token, or with a signature of an account that has rights."""
+"""People log in to this node's console at the organisation's provider, with a token, or with an account's signature."""
 
 import hashlib
 import hmac
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from eth_keys.exceptions import BadSignature
@@ -12,7 +13,10 @@ from eth_utils.exceptions import ValidationError
 from veil.client.kubeconfig import KubeConfig
 from veil.console.login import Visitor
 from veil.console.signing_texts import SigningTexts
-from veil.errors import Forbidden, InvalidInput
+from veil.errors import Forbidden, InvalidInput, Refused, Unavailable
+from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, SignInProof
+from veil.console.sessions import LASTS_S, Halves
+from veil.signin.sign_ins import SignIns
 from veil.node.access.guests import Guests
 from veil.types import Address, Obj, Secret
 
@@ -23,7 +27,8 @@ MARK_CHARS = 8
 class NodeLogin:
     """Implements :class:`veil.console.login.Login`. ``socket``: where the API answers the node's own people."""
 
-    def __init__(self, *, name: str, token: Secret, socket: Path, guests: Guests, texts: SigningTexts) -> None:
+    def __init__(self, *, name: str, token: Secret, socket: Path, guests: Guests, texts: SigningTexts, sign_ins: SignIns | None) -> None:
+        self._sign_ins = sign_ins
         self._name = name
         self._token = token
         self._socket = socket
@@ -31,7 +36,8 @@ class NodeLogin:
         self._texts = texts
 
     def ways(self) -> Obj:
-        return {"node": self._name, "token": hashlib.sha256(self._token.reveal()).hexdigest()[:MARK_CHARS]}
+        provider = {"provider": True} if self._sign_ins is not None and self._sign_ins.has_provider else {}
+        return {"node": self._name, "token": hashlib.sha256(self._token.reveal()).hexdigest()[:MARK_CHARS], **provider}
 
     def text(self, account: str, host: str) -> Obj:
         if not is_address(account):
@@ -40,6 +46,8 @@ class NodeLogin:
         return {"nonce": nonce, "text": text}
 
     async def admit(self, given: Mapping[str, str], host: str) -> Visitor:
+        if given.get("token", "").startswith((PROGRAM_PREFIX, SESSION_PREFIX)):
+            return self._holder(given["token"])
         if "token" in given:
             if not hmac.compare_digest(given["token"].encode(), self._token.reveal()):
                 raise Forbidden("that is not this node's token", hint="it is in api/kubeconfig in the node's directory")
@@ -60,11 +68,50 @@ class NodeLogin:
         self._texts.spend(nonce)
         return Visitor(self._at(await self._guests.socket_of(asked.account)), asked.account)
 
+    async def provider_page(self, host: str) -> Obj:
+        offer = await self._users().people().offer_page(f"https://{host}/")
+        return {"url": offer.url, "state": offer.state, "verifier": offer.verifier}
+
+    async def begin(self, code: str, verifier: str, host: str, source: str) -> tuple[Halves, str]:
+        """The halves are those of the session's token, so the console has nothing to keep."""
+        session = await self._users().people().begin(SignInProof(verifier, code, f"https://{host}/"), source, LASTS_S)
+        secret = session.token.removeprefix(SESSION_PREFIX)
+        return Halves(secret[: len(secret) // 2], secret[len(secret) // 2 :]), session.user
+
+    def visitor(self, halves: Halves, admitted: Visitor | None) -> Visitor | None:
+        token = _joined(halves)
+        if admitted is not None:
+            if admitted.config.token is None:
+                return admitted
+            token = admitted.config.token.reveal().decode()
+        try:
+            return self._holder(token)
+        except (Refused, Unavailable):
+            return None
+
+    async def end(self, halves: Halves) -> None:
+        if self._sign_ins is not None:
+            await self._sign_ins.sign_out(_joined(halves))
+
+    def _users(self) -> SignIns:
+        if self._sign_ins is None:
+            raise Forbidden("this node has no users", hint="use the node's token")
+        return self._sign_ins
+
+    def _holder(self, token: str) -> Visitor:
+        user = self._users().credential(token).user
+        namespace = next((grant.namespace for grant in user.grants if grant.namespace), "default")
+        return Visitor(replace(self._at(self._socket), token=Secret(token.encode()), namespace=namespace), user=user.name)
+
     def _own(self) -> Visitor:
         return Visitor(self._at(self._socket))
 
     def _at(self, socket: Path) -> KubeConfig:
         return KubeConfig(server=f"unix://{socket}", context=self._name)
+
+
+def _joined(halves: Halves) -> str:
+    return f"{SESSION_PREFIX}{halves.cookie}{halves.key}" if len(halves.cookie) == len(halves.key) else ""
 
 
 def signer_of(text: str, signature: str) -> Address | None:

@@ -21,6 +21,7 @@ from veil.node.parts.upkeep import make_upkeep
 from veil.node.pools.capability import PoolsCapability
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.scaling.capability import AutoscalingCapability
+from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
 
@@ -29,6 +30,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     BackupCapability,
     AutoscalingCapability,
     SitesCapability,
+    SignInCapability,
     PoolsCapability,
     RenewalCapability,
     InvitationsCapability,

@@ -58,6 +58,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         Guests(api, state.store, state.projection, state.view.access, directory / "guests", chain.operator),
         chain_id=lambda: chain.chain_id,
         words=words,
+        sign_ins=sources.sign_ins,
         access_log=state.access_log,
         clock=base.clock,
         random=base.random,

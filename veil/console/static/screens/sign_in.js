@@ -1,4 +1,4 @@
-import { enter, textFor } from "../session.js";
+import { enter, leaveForProvider, providerProblem, textFor } from "../session.js";
 import { tokenFor, tokensIn } from "../tokens.js";
 import { html, useState } from "../ui.js";
 import { accountOf, signText, useWallets } from "../wallet.js";
@@ -7,7 +7,7 @@ const REJECTED = 4001;
 
 /** What proves to a node who somebody is. `ways` are those of the node, `entered` is called once there is a session. */
 export const SignIn = ({ ways, entered }) => {
-  const [problem, setProblem] = useState(""), [busy, setBusy] = useState(""), wallets = useWallets();
+  const [problem, setProblem] = useState(providerProblem), [busy, setBusy] = useState(""), wallets = useWallets();
   const act = (doing, work) => async (event) => {
     event.preventDefault();
     setProblem(""), setBusy(doing);
@@ -29,12 +29,14 @@ export const SignIn = ({ ways, entered }) => {
     await enter({ token });
   });
   const type = act("Asking the node…", ({ target }) => enter({ token: target.elements.token.value.trim() }));
+  const leave = () => leaveForProvider().catch(({ message }) => setProblem(message));
   return html`<section class="card signing"><h1>Sign in to ${ways.node}</h1>
+    ${ways.provider && html`<p><button class="main" disabled=${busy} onClick=${leave}>Sign in with your organisation</button></p>`}
     <h2>With a wallet</h2>
     ${wallets.map((wallet) => html`<p key=${wallet.info.uuid}><button class="main" disabled=${busy} onClick=${sign(wallet)}>Sign in with ${wallet.info.name}</button></p>`)}
     ${!wallets.length && html`<p class="note">No wallet was found in this browser.</p>`}
     <p class="note">For the node's operator, for accounts that may view a namespace here, and for accounts with a role of the registry.</p>
-    <h2>With the node's token</h2>
+    <h2>With a token</h2>
     <p><label>Kubeconfig <input type="file" disabled=${busy} onChange=${read} /></label></p>
     <form class="say" onSubmit=${type}><input type="password" name="token" aria-label="Token" placeholder="or the token itself" autocomplete="off" required /><button disabled=${busy}>Sign in</button></form>
     ${busy && html`<p role="status">${busy}</p>`}${problem && html`<p role="alert" class="bad">${problem}</p>`}</section>`;
