@@ -62,6 +62,7 @@ _COSIGN = _fetched("cosign", "cosign/bin/cosign")
 _KUBERNETES = _fetched("kubernetes", "kubernetes")
 _KUSTOMIZE = _fetched("kustomize", "kustomize/bin/kustomize")
 _MINIO = _fetched("minio", "minio/bin/minio")
+_OIDC = _fetched("oidc", "oidc")
 _RESTIC = _fetched("restic", "restic/bin/restic")
 _RUNSC = _fetched("runsc", "runsc")
 _CONTAINERD = _built("containerd", "containerd", "containerd-shim-runc-v2")
@@ -105,6 +106,7 @@ INTEGRATION = (
     _integration("gitops", _KUSTOMIZE, workers=_several(3)),
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("api", _CLIENTS),
+    _integration("signin", _CLIENTS, _OIDC),
     _integration("signatures", _COSIGN),
     _integration("bench", workers=_several(2, "loadfile")),
     *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "suite")),
@@ -115,7 +117,7 @@ REST = (
     Part(
         name="e2e",
         tests=("tests/e2e", "tests/organisations/test_members.py", *(f"--ignore={file}" for file in _SMOKE)),
-        tools=(_COSIGN, _CLIENTS, _BROWSER),
+        tools=(_COSIGN, _CLIENTS, _BROWSER, _OIDC),
     ),
     _unit("long", "long"),
     Part(name="upgrade", tests=("tests/upgrade",)),

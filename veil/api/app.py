@@ -5,8 +5,6 @@ from aiohttp.typedefs import Middleware
 
 from veil.api.access.guard import Guard
 from veil.api.access.guests import Guest
-from veil.api.routes.sign_in import SignInRoutes
-from veil.api.routes.tokens import TokenRoutes
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
@@ -17,6 +15,8 @@ from veil.api.routes.overview import OverviewRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
 from veil.api.routes.reports import ReportRoutes
 from veil.api.routes.requests import API_BODY_MAX_BYTES
+from veil.api.routes.sign_in import SignInRoutes
+from veil.api.routes.tokens import TokenRoutes
 
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:

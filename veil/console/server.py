@@ -111,7 +111,16 @@ class Console:
     def _application(self) -> web.Application:
         over = "sign in again" if self._entrance is not None else "run `veil ui` again"
         names = pages.pages()
-        allowed = guard(lambda: self._place, self._sessions, self._cookie, _VISITOR, find=self._visitor, pages=names, login=LOGIN_PATH, over=over)
+        allowed = guard(
+            lambda: self._place,
+            self._sessions,
+            self._cookie,
+            _VISITOR,
+            find=self._visitor,
+            pages=names,
+            login=LOGIN_PATH,
+            over=over,
+        )
         app = web.Application(client_max_size=BODY_MAX_BYTES, middlewares=[allowed])
         app.on_response_prepare.append(give_headers)
 
@@ -187,7 +196,9 @@ class Console:
             if "provider" in given:
                 return web.json_response(await self._entrance.provider_page(request.host))
             if "code" in given:
-                halves, user = await self._entrance.begin(given["code"], given.get("verifier", ""), request.host, request.remote or "")
+                halves, user = await self._entrance.begin(
+                    given["code"], given.get("verifier", ""), request.host, request.remote or ""
+                )
                 self._note(request, user)
                 return self._opened(halves)
             visitor = await self._entrance.admit(given, request.host)
@@ -235,4 +246,6 @@ class Console:
         """Which node it is, who asks, and the words for its reasons."""
         config, account, user = request[_VISITOR]
         about = {"server": config.server, "context": config.context, "namespace": config.namespace, "version": __version__}
-        return web.json_response({**about, "account": account, "user": user, "byCommand": self._entrance is None, "words": self._words})
+        return web.json_response(
+            {**about, "account": account, "user": user, "byCommand": self._entrance is None, "words": self._words}
+        )

@@ -11,13 +11,13 @@ from eth_utils.address import is_address, to_checksum_address
 from eth_utils.exceptions import ValidationError
 
 from veil.client.kubeconfig import KubeConfig
+from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, SignInProof
 from veil.console.login import Visitor
+from veil.console.sessions import LASTS_S, Halves
 from veil.console.signing_texts import SigningTexts
 from veil.errors import Forbidden, InvalidInput, Refused, Unavailable
-from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, SignInProof
-from veil.console.sessions import LASTS_S, Halves
-from veil.signin.sign_ins import SignIns
 from veil.node.access.guests import Guests
+from veil.signin.sign_ins import SignIns
 from veil.types import Address, Obj, Secret
 
 MARK_CHARS = 8
@@ -27,7 +27,9 @@ MARK_CHARS = 8
 class NodeLogin:
     """Implements :class:`veil.console.login.Login`. ``socket``: where the API answers the node's own people."""
 
-    def __init__(self, *, name: str, token: Secret, socket: Path, guests: Guests, texts: SigningTexts, sign_ins: SignIns | None) -> None:
+    def __init__(
+        self, *, name: str, token: Secret, socket: Path, guests: Guests, texts: SigningTexts, sign_ins: SignIns | None
+    ) -> None:
         self._sign_ins = sign_ins
         self._name = name
         self._token = token
