@@ -4,6 +4,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from veil.api.access.guard import Guard
+from veil.api.access.guests import Guest
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
@@ -14,6 +15,8 @@ from veil.api.routes.overview import OverviewRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
 from veil.api.routes.reports import ReportRoutes
 from veil.api.routes.requests import API_BODY_MAX_BYTES
+from veil.api.routes.sign_in import SignInRoutes
+from veil.api.routes.tokens import TokenRoutes
 
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:
@@ -32,4 +35,8 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)
+    sign_ins, caller = backend.sources.sign_ins, backend.caller
+    if sign_ins is not None and not caller.controllers and not isinstance(caller, Guest):
+        SignInRoutes(sign_ins).add_to(app.router)
+        TokenRoutes(backend, sign_ins.tokens).add_to(app.router)
     return app

@@ -130,7 +130,7 @@ class IssuedTokens:
     async def update(self, record: IssuedToken) -> None:
         """Replaces a record, unless it was revoked meanwhile. It counts also if the disk fails."""
         async with self._writing:
-            if record.digest in self._by_digest:
+            if (kept := self._by_digest.get(record.digest)) is not None and kept.expires_s == record.expires_s:
                 self._by_digest[record.digest] = record
                 await self._store(record, msgspec.json.encode(record))
 
@@ -166,7 +166,9 @@ class IssuedTokens:
         try:
             await (asyncio.to_thread(replace_file, path, content) if content else asyncio.to_thread(_delete, path))
         except OSError as error:
-            raise StorageUnavailable(f"a token's file cannot be written: {error.strerror}", hint="check the node's disk") from error
+            raise StorageUnavailable(
+                f"a token's file cannot be written: {error.strerror}", hint="check the node's disk"
+            ) from error
 
     def _name(self, stem: str) -> str:
         return f"{stem}-{self._random.bytes(SUFFIX_BYTES).hex()}"

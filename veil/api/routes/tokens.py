@@ -36,8 +36,8 @@ class TokenRoutes:
         if credential is not None and credential.user.grants:  # the new one would outlive this one's revocation
             raise Forbidden("a program's token cannot create tokens", hint="sign in as a person, or use the node's own token")
         self._authorizer.check_grant(user_of(request), Grant(wish.role, wish.namespace))
-        if wish.namespace and self._backend.sources.store.get("Namespace", "", wish.namespace) is None:
-            raise NotFound(f'namespaces "{wish.namespace}" not found', hint="`veil get namespaces` lists them")
+        if wish.namespace:
+            self._backend.sources.store.get("Namespace", "", wish.namespace)  # raises NotFound
         creator = credential.user.name if credential else self._backend.caller.username
         token, record = await self._tokens.for_program(wish, creator)
         request[CREATED] = {"resource": "tokens", "name": record.name}

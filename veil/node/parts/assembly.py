@@ -22,6 +22,7 @@ from veil.node.pools.capability import PoolsCapability
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.scaling.capability import AutoscalingCapability
+from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
 
@@ -31,6 +32,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     BackupCapability,
     AutoscalingCapability,
     SitesCapability,
+    SignInCapability,
     PoolsCapability,
     RenewalCapability,
     InvitationsCapability,
