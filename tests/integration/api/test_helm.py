@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
+from tests.doubles.roles import a_binding, asking
 from tests.unit.docs.proofs import ROOT
 from veil.objects import revisions
 from veil.rollout.status import workload_status
@@ -41,9 +42,11 @@ async def rolled_out(served: FakeNode) -> AsyncIterator[None]:
 
 @pytest.mark.skipif(HELM is None, reason="there is no helm")
 @pytest.mark.usefixtures("rolled_out")
-async def test_what_is_ready_is_ready_to_helm(kubeconfig: Path, tmp_path: Path) -> None:
-    """The chart that `helm create` makes: a Deployment and a Service."""
-    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
+async def test_what_is_ready_is_ready_to_helm(served: FakeNode, kubeconfig: Path, tmp_path: Path) -> None:
+    """The chart that `helm create` makes: a Deployment and a Service. Its user has `edit` in one namespace."""
+    async with asking(served.socket) as api:
+        await api.create(a_binding("ada", "edit"))
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig), "HELM_KUBEASUSER": "ada"}
 
     async def helm(*words: str) -> str:
         command = [str(HELM), *words]

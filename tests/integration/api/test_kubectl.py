@@ -663,13 +663,23 @@ async def test_a_template_comes_whole_as_protobuf(served: FakeNode, kubectl: Run
     assert (made.code, "the host name is the pod's name" in made.err) == (0, True), made
 
 
-@pytest.mark.parametrize("other", [("--as=reader",), ("--as=reader", "--as-group=viewers")])
-async def test_acting_as_another_user_is_refused(served: FakeNode, kubectl: Run, other: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(("subject", "groups"), [("--user=reader", ()), ("--group=viewers", ("--as-group=viewers",))])
+async def test_acting_as_another_user_has_that_user_s_roles(
+    served: FakeNode, kubectl: Run, subject: str, groups: tuple[str, ...]
+) -> None:
+    other = ("--as=reader", *groups)
     assert (await kubectl("create", "configmap", "kept")).code == 0
-    for words in (("delete", "configmap", "kept"), ("get", "secrets"), ("get", "namespaces"), ("auth", "can-i", "get", "pods")):
+    assert await kubectl("create", "rolebinding", "a", "--clusterrole=view", subject) == (
+        0,
+        "rolebinding.rbac.authorization.k8s.io/a created\n",
+        "",
+    )
+    for words in (("delete", "configmap", "kept"), ("get", "secrets"), ("get", "namespaces"), ("auth", "can-i", "get", "nodes")):
         refused = await kubectl(*other, *words)
-        assert (refused.code, "does not act as another user" in refused.err) == (1, True), refused
-    assert served.store.find("ConfigMap", "default", "kept")
+        assert (refused.code, 'User "reader" cannot' in refused.err + refused.out) == (1, True), refused
+    assert (await kubectl(*other, "get", "configmaps", "-o", "name")).out == "configmap/kept\n"
+    assert (await kubectl(*other, "auth", "can-i", "get", "pods")).out == "yes\n"
+    assert "reader" in (await kubectl(*other, "auth", "whoami")).out
 
 
 DAEMONSET = """

@@ -43,13 +43,12 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
         target = _target(request)
         is_spoken = target is not None and target.subresource in SPOKEN
         is_read = request.method not in _VERBS and not is_spoken
+        is_read |= request.path.startswith(("/apis/authorization.k8s.io/", "/apis/authentication.k8s.io/"))  # reviews
         if is_read and code != 403:
             return
         credential = request.get(CREDENTIAL)
         user = credential.user if credential else User("system:anonymous" if is_open(request) else caller.username)
-        is_frequent = is_read or (
-            target.subresource in _ASKED_AGAIN if target else request.path.endswith("reviews") or is_open(request)
-        )
+        is_frequent = is_read or (target.subresource in _ASKED_AGAIN if target else is_open(request))
         log.note(
             "get" if is_read else _VERBS.get(request.method, "create"),
             user=user.name,

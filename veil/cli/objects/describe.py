@@ -130,8 +130,13 @@ def _instances(client: "BlockingClient", metadata: dict[str, Any]) -> Iterator[s
 def _events(client: "BlockingClient", namespace: str, *, labels: str = "", fields: str = "") -> Iterator[str]:
     """Yields the events, the newest last."""
     from veil.client.kinds import EVENTS
+    from veil.errors import Forbidden
 
-    items = client.list(EVENTS, namespace, labels=labels, fields=fields)["items"]
+    try:
+        items = client.list(EVENTS, namespace, labels=labels, fields=fields)["items"]
+    except Forbidden:
+        yield from ("", "Events: you may not list them")
+        return
     if not items:
         return
     yield ""

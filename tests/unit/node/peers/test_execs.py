@@ -15,6 +15,7 @@ from veil.runtime.ports import ExecSession
 from veil.types import Generation, Obj, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
+from veil.wire.presence import Presence
 
 pytestmark = pytest.mark.looptime
 
@@ -45,6 +46,7 @@ class Speaking:
 
     def __init__(self, world: World) -> None:
         self.world = world
+        self.users: list[str] = []
         self.there, self.here = FakeAgent(), FakeAgent()
         self.home = self.execs_of(world.identity, self.here)
         self.winner = self.execs_of(world.other, self.there)
@@ -57,6 +59,7 @@ class Speaking:
             sessions=agent,  # type: ignore[arg-type]
             access=self.world.view.access,
             random=SeededRandom(),
+            note=lambda peer, key, what, user: self.users.append(user),
         )
 
     async def open(self, execs: MeshExecs, peer: PeerId | None, *, tty: bool = False) -> ExecSession:
@@ -84,6 +87,16 @@ async def speaking() -> AsyncIterator[Speaking]:
 
 def question(name: bytes = b"n" * 16) -> bytes:
     return encode(ExecOpen(session=name, object_id=HELLO, generation=1, replica=0, command=("sh",)))
+
+
+@pytest.mark.parametrize(("version", "named"), [("0.7.0", ""), ("0.8.0", "ada")])
+async def test_the_user_s_name_goes_to_a_winner_that_can_read_it(speaking: Speaking, version: str, named: str) -> None:
+    speaking.world.far.set_metadata(encode(Presence(version=version, dialled="ByPeers")))
+    instance = speaking.instance(speaking.world.other.peer_id)
+    await speaking.home.open_exec(instance, container="", command=["sh"], tty=False, user="ada")
+    await speaking.home.open_port(instance, 80, user="ada")
+    await speaking.home.restart(instance, user="ada")
+    assert speaking.users == [named] * 3
 
 
 async def test_a_home_node_speaks_with_a_command_on_the_winner(speaking: Speaking) -> None:
