@@ -121,10 +121,12 @@ class Office:
         return (await self.post(sign_in.SESSION, **await self.proof()))["token"]
 
     def logged(self) -> list[tuple[str, str]]:
-        """Returns the user and the path of each line of the access log."""
+        """Returns the user and the path of each line of the access log that names a user."""
         path = self.directory / "access.log"
         lines = map(json.loads, path.read_text().splitlines() if path.exists() else ())
-        return [(line["user"]["username"], line["requestURI"]) for line in lines]
+        return [
+            (line["user"]["username"], line["requestURI"]) for line in lines if line["user"]["username"] != "system:anonymous"
+        ]
 
     async def run(self, *command: str, **variables: str) -> Ran:
         """Runs a program on Ada's machine. She opens each page of the provider that it prints."""

@@ -14,7 +14,7 @@ from veil.config import OidcSettings
 from veil.errors import Forbidden
 from veil.types import Obj
 
-ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "Ed25519")
+ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512")
 """Each has a public key. With a shared secret, every holder could sign."""
 
 CLOCKS_APART_S = 60

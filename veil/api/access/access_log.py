@@ -16,6 +16,12 @@ _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete
 _ASKED_AGAIN = ("drain", "evict", "eviction")
 """Subresources that commands ask for once a second until it is done."""
 
+PERSON = web.RequestKey("person", str)
+"""The person who signs in or out with a request."""
+
+CREATED = web.RequestKey("created", dict[str, str])
+"""What a request has made that its path does not name."""
+
 
 def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
     """Returns a middleware that notes requests in ``log``. It goes around authentication, so that it sees refusals, too."""
@@ -50,6 +56,8 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
         is_frequent = is_read or (
             target.subresource in _ASKED_AGAIN if target else request.path.endswith("reviews") or is_open(request)
         )
+        if person := request.get(PERSON):
+            user, is_frequent = User(person), False
         log.note(
             "get" if is_read else _VERBS.get(request.method, "create"),
             user=user.name,
@@ -59,7 +67,7 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
             path=request.path,
             source=_source(request, by_socket),
             agent=_agent(request),
-            on=_object_ref(target) if target is not None else None,
+            on=_object_ref(target) if target is not None else request.get(CREATED),
             again=not is_frequent,
         )
 
