@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from veil.access.authorizer import Authorizer
+from veil.access.role_book import RoleBook
 from veil.access.users import Authenticator
 from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
@@ -13,6 +14,7 @@ from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
+from veil.signin.sign_ins import SignIns
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random, SystemClock, SystemRandom
 
@@ -36,9 +38,11 @@ class ApiSources:
     backups: BackupSource | None = None
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None
+    sign_ins: SignIns | None = None
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)
+    role_book: Callable[[], RoleBook | None] = lambda: None
     organisation: Callable[[], str] = str
     """Returns the name of the node's organisation."""
     lacks: Callable[[], Sequence[str]] = tuple
