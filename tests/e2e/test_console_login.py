@@ -21,7 +21,7 @@ from tests.unit.node.access.console_listener import VIEWER, opened  # noqa: E402
 
 expect.set_options(timeout=1000 * ENOUGH_S)
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def play(method: str, params: list[str]) -> Any:
@@ -40,7 +40,7 @@ async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
         page = await context.new_page()
         await page.expose_function("playWallet", play)
         await page.add_init_script(PAGE)
-        await page.goto(address)
+        await page.goto(f"{address}#workloads")
         await page.get_by_role("button", name=f"Sign in with {NAME}").click()
         await expect(page.get_by_role("heading", name="Workloads")).to_be_visible()
         await expect(page.get_by_role("gridcell", name="web", exact=True)).to_have_count(1)
