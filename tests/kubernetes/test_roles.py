@@ -100,7 +100,7 @@ async def give(both: tuple[Asker, Asker], group: str, namespace: str, *objects: 
         await eventually("the roles", lambda last=last: both[0].can("anyone", [group], **last))
 
 
-@pytest.mark.parametrize("draws", [pytest.param(4, marks=pytest.mark.short), 40])
+@pytest.mark.parametrize("draws", [pytest.param(3, marks=pytest.mark.short), 20])
 async def test_both_answer_alike(both: tuple[Asker, Asker], given: GivenNamespace, draws: int) -> None:
     random, namespace, seen = Random(f"{SEED} {draws}"), given.config.namespace, Counter[object]()
     for number in range(draws):

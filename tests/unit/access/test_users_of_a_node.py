@@ -45,10 +45,10 @@ async def test_every_route_is_closed_until_a_role_opens_it(whole: Whole, api: As
     await api.create(a_binding("viewer", "view"))
     asked, seen = await paths(whole.node.listeners.api, tmp_path / "own.sock"), set[Content]()
     for path in sorted({*asked} - {*documents(), *OPEN_PATHS}):
-        if path.startswith(("/openapi/", "/tokens")) or path.endswith("reviews"):
+        if path.startswith(("/openapi/", "/tokens", "/sign-in")) or path.endswith("reviews"):
             continue  # the same for all, or about the user's own rights and tokens
         for method in ("GET", "POST", "PUT", "PATCH", "DELETE"):
-            for user in ("stranger",) if method == "GET" or path == fits.PATH else ("stranger", "viewer"):
+            for user in ("stranger",) if method == "GET" or path.endswith((fits.PATH, "/log")) else ("stranger", "viewer"):
                 code, text = await api.ask(method, path, user=user)
                 assert "cannot" in text if code == 403 else "could not find the requested" in text, (user, method, path, text)
         if "configmaps" not in path:

@@ -51,7 +51,7 @@ async def test_an_editor_of_one_namespace_does_a_day_s_work(served: FakeNode, ve
     for line in (
         *(f"apply -f {file} --prune --all", f"diff -f {file}", "get workloads,secrets,nodes,namespaces", "describe hello"),
         *("describe node node-1", "logs hello", "scale hello --replicas 1", "label workload/hello a=b", "rollout restart hello"),
-        *("version", "delete workload/hello --wait=false"),
+        *("version", "delete workload/hello --no-wait"),
     ):
         ran = await veil(*line.split())
         assert ran.code == 0, (line, ran)
