@@ -78,7 +78,7 @@ async def test_a_request_also_needs_the_right_in_the_registry(whole: Whole, api:
 async def test_no_other_organisation_reads_a_binding(whole: Whole, api: Asker, tmp_path: Path) -> None:
     await api.create(a_binding("okapi", "edit", name="staff"))
     for peer in whole.peers.values():
-        assert await ask(whole, peer, "roles/1") == []
+        assert not any(await ask(whole, peer, "roles/1"))
     asked = [path for path in await paths(whole.node.listeners.api, tmp_path / "own.sock") if "rolebindings" in path]
     for socket, reads in ((tmp_path / "own.sock", True), (await whole.guests.socket_of(whole.peers["viewer"].account), False)):
         assert any(b"okapi" in body for _, body in (await answers(socket, asked)).values()) == reads

@@ -37,7 +37,7 @@ class OwnOrganisation:
         return {one.peer for one in members if one.confirmed_operator and self._id_of(one.operator) == own} - {self._peer}
 
     def _id_of(self, account: Address) -> Address:
-        """Only a founded cluster gives an organisation's accounts common rights. Elsewhere the buyer of a node counts for it too."""
+        """Only a founded cluster gives an organisation's accounts common rights. Elsewhere it includes a node's buyer."""
         return account if self._projection.council() is None else self._projection.organisation_of(account)
 
     def life_of(self, namespace: str) -> bytes | None:
