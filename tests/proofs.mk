@@ -53,8 +53,8 @@ test-organisations: setup ## by the manual alone: three machines found a cluster
 test-founding: setup $(GETH) $(COMETBFT) ## by the manual's page alone: three organisations found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_founding.py
 
-test-console: setup .setup/browser .setup/restic/bin/restic ## each action of the console, in Chromium, on a real cluster's containers and data (five minutes; root)
-	@PATH="$(CURDIR)/.setup/restic/bin:$$PATH" $(PYTEST) tests/browser/test_real_cluster.py
+test-console: setup .setup/browser ## each action of the console, in Chromium, on a real cluster's containers and data (five minutes; root)
+	@$(PYTEST) tests/browser/test_real_cluster.py
 
 test-nat: setup ## three organisations that others cannot simply dial: a router, a firewall, IPv6 alone (a minute; root)
 	@$(PYTEST) tests/organisations/test_behind_nat.py

@@ -604,7 +604,13 @@ class NodeSettings:
     oidc: OidcSettings = field(default=OidcSettings())
 
 
-_GROUPS = {"": NodeSettings, "mesh": MeshLimits, "kubernetes": KubernetesSettings, "backups": BackupSettings, "oidc": OidcSettings}
+_GROUPS = {
+    "": NodeSettings,
+    "mesh": MeshLimits,
+    "kubernetes": KubernetesSettings,
+    "backups": BackupSettings,
+    "oidc": OidcSettings,
+}
 
 
 def read_env_file(path: Path) -> dict[str, str]:

@@ -12,7 +12,6 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from shutil import which
 from typing import Any
 
 from playwright.async_api import async_playwright, expect
@@ -48,6 +47,7 @@ SCREENS = {
 }
 LOOKS = {"light": ((1200, 800), "light"), "dark": ((1200, 800), "dark"), "narrow": ((390, 800), "light")}
 NOWHERE_ELSE = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+CHROMIUM = Path(__file__).with_name("steady-chromium")
 DRAWN_MS = 1500
 
 PICTURES = Path(__file__).parents[2] / "docs" / "how-to" / "pictures"
@@ -58,7 +58,7 @@ IN_DOCS = {"overview": 560, "workload": 700, "round": 800, "policy": 800}
 @asynccontextmanager
 async def chromium() -> AsyncIterator[Any]:
     async with async_playwright() as started:
-        browser = await started.chromium.launch(executable_path=which("chromium"), args=[NOWHERE_ELSE])
+        browser = await started.chromium.launch(executable_path=CHROMIUM, args=[NOWHERE_ELSE])
         yield browser
         await browser.close()
 

@@ -85,6 +85,7 @@ def objects() -> list[Obj]:
         workload["spec"]["template"]["containers"][0]["image"] = IMAGE
         workload["metadata"] |= {"generation": 1, "creationTimestamp": ago(7200), "uid": name}
         workload["spec"]["template"] |= SERVING if name == "web" else {}
+        workload["spec"]["confidential"] = True
         placed = condition("Placed", not reason, reason or "Appended", "no node has room for it" if reason else "")
         available = condition("Available", ready == replicas, "Ready" if ready == replicas else "NotReady", "1 of 2 are ready")
         workload["status"] = {"readyReplicas": ready, "conditions": [placed, available]}

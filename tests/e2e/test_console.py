@@ -35,12 +35,11 @@ expect.set_options(timeout=1000 * ENOUGH_S)
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
-    program = which("chromium")
-    if program is None:
+    if which("chromium") is None:
         pytest.skip("no chromium: `make .setup/browser`")
     rules = f"--host-resolver-rules=MAP {NOWHERE} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
     with playwright.sync_playwright() as started:
-        browser = started.chromium.launch(executable_path=program, args=[rules])
+        browser = started.chromium.launch(executable_path=ROOT / "tests" / "browser" / "steady-chromium", args=[rules])
         yield browser
         browser.close()
 

@@ -6,7 +6,6 @@ node that had not heard of it. Otherwise the later change wins.
 
 from collections.abc import Iterable
 
-import msgspec
 from msgspec.structs import replace
 
 from veil.access.roles import RoleKey

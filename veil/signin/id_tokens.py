@@ -98,7 +98,9 @@ def _check(claims: Obj, settings: OidcSettings, now_s: float) -> None:
     except ExpiredTokenError as error:
         raise Forbidden("the ID token has expired", hint="sign in again, or check the node's clock") from error
     except JoseError as error:
-        raise Forbidden(f"the ID token is invalid: {error.description}", hint="check the provider and the node's clock") from error
+        raise Forbidden(
+            f"the ID token is invalid: {error.description}", hint="check the provider and the node's clock"
+        ) from error
     if claims["iss"] != settings.issuer:
         raise Forbidden(f"the ID token's issuer is not {settings.issuer}", hint="check VEIL_OIDC_ISSUER")
     audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]

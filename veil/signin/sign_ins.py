@@ -31,7 +31,9 @@ class SignIns:
         if self.has_provider:
             from veil.signin import people, provider  # a node without a provider does not load their libraries
 
-            self._people = people.People(provider.OidcProvider(settings, directory / "provider.json", clock), self.tokens, clock, random)
+            self._people = people.People(
+                provider.OidcProvider(settings, directory / "provider.json", clock), self.tokens, clock, random
+            )
 
     def people(self) -> "People":
         """Returns what signs people in. Raises NotFound without a provider."""

@@ -28,7 +28,9 @@ const may = (deed, namespace = "", name = "") => once(`${deed} ${namespace}/${na
   if (isGuest) return deed === DRAFTING || (READS.has(verb) && !NOT_FOR_GUESTS.has(deed));
   const spec = { resourceAttributes: { verb, group: GROUPS[resource] ?? "veil.dev", resource, subresource, namespace, name } };
   const body = JSON.stringify({ apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectAccessReview", spec });
-  return ask(REVIEWS, { method: "POST", body }).then(({ status }) => status.allowed, () => READS.has(verb));
+  const review = () => ask(REVIEWS, { method: "POST", body });
+  // Browsers drop waiting requests when the machine's network changes.
+  return review().catch(review).then(({ status }) => status.allowed, () => READS.has(verb));
 });
 
 /** A role may hide its own namespace. Its user is offered the lists, which the node narrows. */

@@ -37,7 +37,9 @@ SCOPES_PER_PASS_MAX = 256
 class RoleSharing:
     """Shares ``book`` with ``others``. :meth:`sync` is level-triggered, and ``wake`` asks for a call of it."""
 
-    def __init__(self, book: RoleBook, mesh: Mesh, others: Callable[[], set[PeerId]], clock: Clock, wake: Callable[[], None]) -> None:
+    def __init__(
+        self, book: RoleBook, mesh: Mesh, others: Callable[[], set[PeerId]], clock: Clock, wake: Callable[[], None]
+    ) -> None:
         self.book = book
         self._mesh = mesh
         self._others = others
@@ -55,7 +57,9 @@ class RoleSharing:
         self._began_s = min(self._began_s, now_s)
         self.book.forget_ended()
         others = self._others()
-        others -= {one.peer for one in members if one.peer in others and one.metadata and not knows(compatibility.ROLES, one.metadata)}
+        others -= {
+            one.peer for one in members if one.peer in others and one.metadata and not knows(compatibility.ROLES, one.metadata)
+        }
         present = others & {one.peer for one in members if one.state in (PeerState.ALIVE, PeerState.SUSPECT)}
         self._due_s = {peer: due_s for peer, due_s in self._due_s.items() if peer in present and due_s > now_s}
         due = [peer for peer in present if peer not in self._due_s or self._announced.get(peer) != self.book.write_count]
@@ -75,7 +79,9 @@ class RoleSharing:
         """Returns whether there is nothing left to fetch."""
         count, heard, is_whole = self.book.write_count, list[bytes](), True
         for _ in range(SCOPES_PER_PASS_MAX):
-            question = RolesQuestion(known=(*self.book.scopes(), *heard), has_news=not heard and self._announced.get(peer) != count)
+            question = RolesQuestion(
+                known=(*self.book.scopes(), *heard), has_news=not heard and self._announced.get(peer) != count
+            )
             answer = decode(await self._mesh.request(peer, ROLES, encode(question)), RolesAnswer)
             if answer.scope is None:
                 self._announced[peer] = count
