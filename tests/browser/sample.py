@@ -12,6 +12,7 @@ from veil import __version__
 from veil.access.users import Credential, Grant, User
 from veil.config import NodeSettings
 from veil.console.login import Visitor
+from veil.console.sessions import Halves
 from veil.datasets.approvals import WaitingProgram
 from veil.datasets.judging import IMAGE_REFUSED
 from veil.datasets.programs import DatasetProgram
@@ -279,6 +280,18 @@ class Entrance:
 
     async def admit(self, given: Mapping[str, str], host: str) -> Visitor:
         raise Forbidden("that is not this node's token", hint="it is in api/kubeconfig in the node's directory")
+
+    async def provider_page(self, host: str) -> Obj:
+        raise Forbidden("this node has no provider")
+
+    async def begin(self, code: str, verifier: str, host: str, source: str) -> tuple[Halves, str]:
+        raise Forbidden("this node has no provider")
+
+    def visitor(self, halves: Halves, admitted: Visitor | None) -> Visitor | None:
+        return admitted
+
+    async def end(self, halves: Halves) -> None:
+        """No session begins here."""
 
 
 REPORT = {

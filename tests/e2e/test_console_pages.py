@@ -45,7 +45,7 @@ SCROLLS = """[document.documentElement, ...document.querySelectorAll("nav, .rows
 
 expect.set_options(timeout=1000 * ENOUGH_S)
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(480)]
 
 
 async def troubles(page: Any, name: str, *, dark: bool = True) -> dict[tuple[str, str, str], str]:

@@ -1,12 +1,12 @@
 """Each action of the console changes what it says, and a user sees only those that its role permits."""
 
-from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.browser.sample import IMAGE, PROGRAM, condition, member
+from tests.browser.sample import PROGRAM, condition, member
+from veil.client.kinds import WORKLOADS
 from veil.client.rollouts import RESTARTED_AT
 from veil.datasets.site import DatasetFiles
 from veil.objects import revisions
@@ -49,10 +49,10 @@ async def test_a_workload_is_scaled_restarted_undone_and_deleted(sample: SampleC
     def spec() -> Obj:
         return dict(store.get("Workload", "default", "web")["spec"])
 
-    revisions.keep(store, changed := deepcopy(store.get("Workload", "default", "web")))
-    changed = deepcopy(changed)
-    changed["metadata"]["generation"], changed["spec"]["template"]["containers"][0]["image"] = 2, "broken:1"
-    revisions.keep(store, store.put(changed))
+    async with sample.node.client() as client:
+        for image in ("good:1", "broken:2"):
+            template = {"containers": [{"name": "main", "image": image}]}
+            revisions.keep(store, await client.patch(WORKLOADS, "web", {"spec": {"template": template}}, "default"))
     await enter(page, sample.address("edit:default"), "workloads/default/web")
     for title, text in {
         "Services": "shop, port 80",
@@ -77,7 +77,7 @@ async def test_a_workload_is_scaled_restarted_undone_and_deleted(sample: SampleC
     assert spec()["replicas"] == 4
 
     await confirm(page, "Undo")
-    assert (spec()["replicas"], spec()["template"]["containers"][0]["image"]) == (4, IMAGE)
+    assert (spec()["replicas"], spec()["template"]["containers"][0]["image"]) == (4, "good:1")
     await confirm(page, "Restart")
     assert RESTARTED_AT in spec()["template"]["metadata"]["annotations"]
 

@@ -62,6 +62,6 @@ export const useFilter = (rows, what, textOf) => {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const found = words.length ? rows.filter((row) => words.every((word) => textOf(row).toLowerCase().includes(word))) : rows;
   const field = html`<label class="filter">Filter <input type="search" value=${text} onInput=${(event) => setText(event.target.value)} /></label>
-    <span role="status" class="note">${found.length === rows.length ? rows.length : `${found.length} of ${rows.length}`} ${what}</span>`;
+    <span role="status" class="note">${found.length === rows.length ? rows.length : `${found.length} of ${rows.length}`} ${rows.length === 1 ? what.slice(0, -1) : what}</span>`;
   return [field, found, setText];
 };

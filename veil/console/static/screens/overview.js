@@ -17,7 +17,7 @@ const Tile = ({ title, children }) => html`<section class="card" aria-label=${ti
 
 const Survives = ({ of: { spareMachines, survives, advice } }) => html`<${Tile} title="The cluster survives">
   <p class="figure">${spareMachines ? `Losing ${counted(spareMachines, "machine")}` : "No loss yet"}</p>
-  ${[...(spareMachines ? ["changes and placements then go on. Machines that are off now count"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
+  ${[...(spareMachines ? ["changes and placements go on meanwhile. A machine that is off now counts as lost"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
 
 const Report = ({ words, may }) => {
   const watched = ["nodes", "workloads", "gitsources", "ingresses"].map(useAll), [nodes, workloads, sources, sites] = watched.map(({ list }) => list);
@@ -40,7 +40,8 @@ const Report = ({ words, may }) => {
       ${members.length > 0 && html`<${Tile} title="Nodes"><p class="figure">${members.filter(({ status }) => status.mesh === "alive").length} of ${members.length} answer</p>
         ${cluster && html`<p class="note">${counted(cluster.organisations.length, "organisation")}</p>`}<//>`}
       ${cluster?.survives.length > 0 && html`<${Survives} of=${cluster} />`}
-      ${cluster && html`<${Tile} title="The keys last"><${KeysLast} of=${cluster} nodes=${nodes} /><//>`}</div>
+      ${cluster && html`<${Tile} title="The keys last"><${KeysLast} of=${cluster} nodes=${nodes} />
+        ${cluster.keys?.parameters === "plain" && html`<p class="wait">Weak keys, only for trying Veil</p>`}<//>`}</div>
     ${count > 0 && html`<h2>Who has to act</h2><ul class="todo" aria-label="Who has to act">
       ${joiners.map((one) => html`<${Joiner} key=${one.name + one.expires} of=${one} may=${may.approve} isOpen=${cluster.approvesHere} done=${(text) => (setDone(text), overview.again())} />`)}
       ${troubles.slice(0, most).map((one) => html`<${Trouble} ...${one} />`)}</ul>

@@ -14,11 +14,11 @@ const Plot = ({ title, samples, figure, words }) => {
 };
 
 export const Use = ({ metrics }) => {
-  const [samples, setSamples] = useState([]);
+  const [samples, setSamples] = useState([]), isMeasured = metrics.some(({ containers }) => containers.length);
   useEffect(() => {
     const at = Date.now();
-    setSamples((before) => (before.length || metrics.length ? [...before.filter((one) => one.at > at - SHOWN_MS), { at, ...usedTogether(metrics) }] : before));
+    if (isMeasured) setSamples((before) => [...before.filter((one) => one.at > at - SHOWN_MS), { at, ...usedTogether(metrics) }]);
   }, [metrics]);
-  return samples.length > 0 && html`<h2>Use <span class="note">of all replicas, since you opened this page</span></h2><div class="tiles">
+  return samples.length > 0 && html`<h2>Use <span class="note">${isMeasured ? "of all replicas, since you opened this page" : "as last measured: no replica reports now"}</span></h2><div class="tiles">
     <${Plot} title="CPU" samples=${samples} figure="cpu" words=${(cores) => `${cores.toFixed(cores < 0.1 ? 3 : 2)} cores`} /><${Plot} title="Memory" samples=${samples} figure="memory" words=${size} /></div>`;
 };
