@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.browser.sample import PROGRAM, condition, member
+from tests.browser.sample import IMAGE, PROGRAM, condition, member
 from veil.client.kinds import WORKLOADS
 from veil.client.rollouts import RESTARTED_AT
 from veil.datasets.site import DatasetFiles
@@ -50,7 +50,7 @@ async def test_a_workload_is_scaled_restarted_undone_and_deleted(sample: SampleC
         return dict(store.get("Workload", "default", "web")["spec"])
 
     async with sample.node.client() as client:
-        for image in ("good:1", "broken:2"):
+        for image in (IMAGE, "broken:2"):
             template = {"containers": [{"name": "main", "image": image}]}
             revisions.keep(store, await client.patch(WORKLOADS, "web", {"spec": {"template": template}}, "default"))
     await enter(page, sample.address("edit:default"), "workloads/default/web")
@@ -77,7 +77,7 @@ async def test_a_workload_is_scaled_restarted_undone_and_deleted(sample: SampleC
     assert spec()["replicas"] == 4
 
     await confirm(page, "Undo")
-    assert (spec()["replicas"], spec()["template"]["containers"][0]["image"]) == (4, "good:1")
+    assert (spec()["replicas"], spec()["template"]["containers"][0]["image"]) == (4, IMAGE)
     await confirm(page, "Restart")
     assert RESTARTED_AT in spec()["template"]["metadata"]["annotations"]
 
