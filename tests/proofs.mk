@@ -40,7 +40,7 @@ test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: w
 test-interop: setup .setup/interop ## js-libp2p joins, pings and asks, both ways; Hardhat's node is a chain (350 MB from npm)
 	@$(PYTEST) tests/interop
 
-test-keycloak: setup .setup/keycloak ## sign-in with Keycloak: browser, device code, an outage, a new key, a disabled person (three minutes; Java and Maven)
+test-keycloak: setup .setup/keycloak ## sign-in with Keycloak: browser, device code, an outage, a new key, a disabled person (a few minutes; Java and Maven)
 	@$(PYTEST) tests/oidc/test_keycloak.py
 
 test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)

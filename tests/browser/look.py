@@ -56,9 +56,9 @@ IN_DOCS = {"overview": 560, "workload": 700, "round": 800, "policy": 800}
 
 
 @asynccontextmanager
-async def chromium() -> AsyncIterator[Any]:
+async def chromium(*options: str) -> AsyncIterator[Any]:
     async with async_playwright() as started:
-        browser = await started.chromium.launch(executable_path=CHROMIUM, args=[NOWHERE_ELSE])
+        browser = await started.chromium.launch(executable_path=CHROMIUM, args=[NOWHERE_ELSE, *options])
         yield browser
         await browser.close()
 

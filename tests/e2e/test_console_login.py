@@ -23,6 +23,14 @@ expect.set_options(timeout=1000 * ENOUGH_S)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
+ANY_CERTIFICATE = "--ignore-certificate-errors"
+"""With Playwright's own option, each handshake fails first and is repeated."""
+
+
+@pytest.fixture(autouse=True)
+def _patient_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.inbound.web_port.HANDSHAKE_S", ENOUGH_S)
+
 
 def play(method: str, params: list[str]) -> Any:
     """A wallet that signs texts, and nothing else."""
@@ -33,10 +41,10 @@ def play(method: str, params: list[str]) -> Any:
 
 
 async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
-    async with opened(tmp_path) as scene, chromium() as browser:
+    async with opened(tmp_path) as scene, chromium(ANY_CERTIFICATE) as browser:
         scene.grant(Right.VIEW)
         address = await scene.listener.open()
-        context = await browser.new_context(ignore_https_errors=True)
+        context = await browser.new_context()
         page = await context.new_page()
         await page.expose_function("playWallet", play)
         await page.add_init_script(PAGE)
@@ -58,10 +66,12 @@ async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
 
 async def test_a_person_signs_in_with_the_organisation(tmp_path: Path) -> None:
     with running_provider(tmp_path / "provider") as provider:
-        async with open_office(tmp_path, provider.settings) as office, chromium() as browser:
+        async with open_office(tmp_path, provider.settings) as office, chromium(ANY_CERTIFICATE) as browser:
             address = await office.console.open()
             provider.change(consoles=[address])
-            page = await (await browser.new_context(ignore_https_errors=True)).new_page()
+            page = await browser.new_page()
+            page.set_default_timeout(1000 * ENOUGH_S)
+            page.on("requestfailed", lambda request: print(request.url, request.failure))
             button = page.get_by_role("button", name="Sign in with your organisation")
             workload = page.get_by_role("gridcell", name="web", exact=True)
             await page.goto(f"{address}?code=another&state=another")

@@ -61,6 +61,7 @@ const configured = () => {
 
 const server = createServer({ cert: readFileSync(certificate), key: readFileSync(key) }, (request, response) => {
   const { path, status, body } = state.outage ?? {};
+  response.setHeader("Content-Security-Policy", "style-src 'unsafe-inline'"); // its pages would load a font from elsewhere
   if (!path || !request.url.startsWith(path)) answer(request, response);
   else if (status) response.writeHead(status).end(body);
   else request.socket.destroy();
