@@ -9,7 +9,7 @@ from typing import Any
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from tests.unit.node.backups.home import OLD, BackupHome
 from veil import __version__
-from veil.access.users import Credential, Grant, User
+from veil.access.users import ApiUser, Credential, Grant
 from veil.config import NodeSettings
 from veil.console.login import Visitor
 from veil.console.sessions import Halves
@@ -247,7 +247,7 @@ class Roles:
     """Implements Authenticator: the token ROLE:NAMESPACE is Ada's, with that role."""
 
     async def authenticate(self, token: str) -> Credential:
-        return Credential(User("ada", grants=() if token == "none" else (Grant(*token.split(":")),)))
+        return Credential(ApiUser("ada", grants=() if token == "none" else (Grant(*token.split(":")),)))
 
 
 def datasets(directory: Path, approvals: tuple[str, ...] = ("datasets",)) -> ServedDatasets:

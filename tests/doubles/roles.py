@@ -8,7 +8,7 @@ from typing import Any
 
 import aiohttp
 
-from veil.access.users import Credential, User
+from veil.access.users import ApiUser, Credential
 from veil.client.kinds import RBAC_GROUP, ROLES
 from veil.types import Obj
 
@@ -50,7 +50,7 @@ class NamesAsTokens:
         self.revoked: set[str] = set()
 
     async def authenticate(self, token: str) -> Credential:
-        return Credential(User(token, ("staff",)), lambda: token not in self.revoked)
+        return Credential(ApiUser(token, ("staff",)), lambda: token not in self.revoked)
 
 
 class Asker:

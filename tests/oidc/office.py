@@ -20,7 +20,7 @@ from tests.doubles.ports import free_port
 from tests.oidc.provider import agree
 from tests.unit.cli.invocation import Ran
 from veil.access.authorizer import Authorizer, RolesInEffect
-from veil.access.roles import Binding, RoleKey
+from veil.access.roles import BoundRole, RoleKey
 from veil.api.access.tls import server_context
 from veil.client import sign_in
 from veil.client.api import ApiClient
@@ -42,7 +42,7 @@ WAY_BACK = "http://127.0.0.1:1/callback"
 AHEAD_S = 3600
 """The node's clock stands still, so it starts later than any token of the test is issued."""
 
-SHOP_EDITS = Binding(
+SHOP_EDITS = BoundRole(
     role=RoleKey("ClusterRole", "", "edit"), namespace="default", users=frozenset(), groups=frozenset({"oidc:shop"})
 )
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from veil.access.built_in import BUILT_IN, EVERYTHING, FOR_EVERY_USER, WITH_ANY_ROLE
-from veil.access.roles import Binding, RoleKey
-from veil.access.rules import Action, Rule
-from veil.access.users import Grant, User
+from veil.access.roles import BoundRole, RoleKey
+from veil.access.rules import ApiAction, RoleRule
+from veil.access.users import ApiUser, Grant
 from veil.client.kinds import GROUP, RBAC_GROUP, RESOURCES
 from veil.errors import Forbidden, NotFound, Unavailable
 from veil.manifest.schemas import ANCHORED_KINDS
@@ -26,8 +26,8 @@ _FROM_GIT = [one.plural for one in RESOURCES if one.group == GROUP and one.names
 class RolesInEffect:
     """Holds the roles and bindings that count."""
 
-    roles: Mapping[RoleKey, Sequence[Rule]] = field(default_factory=dict)
-    bindings: Sequence[Binding] = ()
+    roles: Mapping[RoleKey, Sequence[RoleRule]] = field(default_factory=dict)
+    bindings: Sequence[BoundRole] = ()
     is_known: bool = True
     """False while the node catches up after its start."""
 
@@ -36,12 +36,12 @@ class Authorizer:
     """Answers by the roles ``in_effect`` now. ``registry_refusal`` says why the organisation may not do something, if so."""
 
     def __init__(
-        self, in_effect: Callable[[], RolesInEffect] = RolesInEffect, registry_refusal: Callable[[Action], str] = lambda _: ""
+        self, in_effect: Callable[[], RolesInEffect] = RolesInEffect, registry_refusal: Callable[[ApiAction], str] = lambda _: ""
     ) -> None:
         self._in_effect = in_effect
         self._registry_refusal = registry_refusal
 
-    def refusal(self, user: User | None, action: Action) -> str:
+    def refusal(self, user: ApiUser | None, action: ApiAction) -> str:
         """Returns why ``user`` may not do ``action``; empty if a role allows it and the organisation has the right."""
         action = _as_served(action)
         rules = self.rules(user, action.namespace)
@@ -50,11 +50,11 @@ class Authorizer:
                 return f'User "{user.name}" cannot {needed}' + ("" if needed is action else ", as a GitSource would")
         return self._registry_refusal(action)
 
-    def allows(self, user: User | None, action: Action) -> bool:
+    def allows(self, user: ApiUser | None, action: ApiAction) -> bool:
         """True if the API lets the request through. The contract and other nodes judge those of the node's own token."""
         return user is None or not self.refusal(user, action)
 
-    def check(self, user: User | None, action: Action) -> None:
+    def check(self, user: ApiUser | None, action: ApiAction) -> None:
         """Raises Forbidden unless :meth:`allows`, or Unavailable if that may change in a moment."""
         if self.allows(user, action):
             return
@@ -64,7 +64,7 @@ class Authorizer:
             )
         raise Forbidden(self.refusal(user, action), hint=_HINT)
 
-    def rules(self, user: User | None, namespace: str) -> list[Rule]:
+    def rules(self, user: ApiUser | None, namespace: str) -> list[RoleRule]:
         """Returns the rules that ``user`` has in ``namespace``, or at the cluster scope if that is empty."""
         if user is None:
             return list(EVERYTHING)
@@ -73,15 +73,15 @@ class Authorizer:
         given = [rule for role, where in dict.fromkeys(held) if where in ("", namespace) for rule in self._rules_of(role) or ()]
         return [*FOR_EVERY_USER, *(WITH_ANY_ROLE if held else ()), *given]
 
-    def check_grant(self, user: User | None, grant: Grant) -> None:
+    def check_grant(self, user: ApiUser | None, grant: Grant) -> None:
         """Raises NotFound for an unknown role, and Forbidden unless ``user`` could give it by creating a binding."""
         role, bindings = RoleKey("ClusterRole", "", grant.role), "rolebindings" if grant.namespace else "clusterrolebindings"
-        self.check(user, Action(verb="create", group=RBAC_GROUP, resource=bindings, namespace=grant.namespace))
+        self.check(user, ApiAction(verb="create", group=RBAC_GROUP, resource=bindings, namespace=grant.namespace))
         if self._rules_of(role) is None:
             raise _unknown(role)
         self.check_binding(user, role, grant.namespace)
 
-    def check_binding(self, user: User | None, role: RoleKey, namespace: str) -> None:
+    def check_binding(self, user: ApiUser | None, role: RoleKey, namespace: str) -> None:
         """Raises Forbidden or NotFound unless ``user`` has all that ``role`` gives in ``namespace``, or the verb ``bind``."""
         if user is None or self.allows(user, _on_role("bind", role, namespace)):
             return
@@ -89,12 +89,12 @@ class Authorizer:
             raise _unknown(role)
         self._check_held(user, rules, namespace)
 
-    def check_role(self, user: User | None, role: RoleKey, rules: Iterable[Rule]) -> None:
+    def check_role(self, user: ApiUser | None, role: RoleKey, rules: Iterable[RoleRule]) -> None:
         """Raises Forbidden unless ``user`` has all that ``rules`` give, or the verb ``escalate``."""
         if user is not None and not self.allows(user, _on_role("escalate", role, role.namespace)):
             self._check_held(user, rules, role.namespace)
 
-    def _check_held(self, user: User, rules: Iterable[Rule], namespace: str) -> None:
+    def _check_held(self, user: ApiUser, rules: Iterable[RoleRule], namespace: str) -> None:
         held = dict.fromkeys(self.rules(user, namespace))
         for action in (action for rule in rules if rule not in held for action in rule.actions(namespace)):
             if not any(rule.allows(action) or rule.allows(_as_served(action)) for rule in held):
@@ -103,31 +103,31 @@ class Authorizer:
                     hint="ask a user who has it, or leave it out",
                 )
 
-    def _rules_of(self, role: RoleKey) -> Sequence[Rule] | None:
+    def _rules_of(self, role: RoleKey) -> Sequence[RoleRule] | None:
         if role.is_built_in:
             return BUILT_IN[role.name]
         return self._in_effect().roles.get(role)
 
 
-def _as_served(action: Action) -> Action:
+def _as_served(action: ApiAction) -> ApiAction:
     """Returns what the action amounts to. The path of a status serves the whole object, even that of a Secret."""
     if action.subresource == "status":
         return replace(action, subresource="")
     return replace(action, verb=_ONLY_VERBS.get(action.subresource, action.verb))
 
 
-def _done_for(action: Action) -> list[Action]:
+def _done_for(action: ApiAction) -> list[ApiAction]:
     """Returns what a GitSource does for its author with the node's own rights: it writes any kind, and its preview shows any."""
     if (action.group, action.resource) != (GROUP, "gitsources"):
         return []
     needed = (
         ["get"] if action.subresource else ["create", "update", "delete"] if action.verb in ("create", "update", "patch") else []
     )
-    return [Action(verb=verb, group=GROUP, resource=one, namespace=action.namespace) for one in _FROM_GIT for verb in needed]
+    return [ApiAction(verb=verb, group=GROUP, resource=one, namespace=action.namespace) for one in _FROM_GIT for verb in needed]
 
 
-def _on_role(verb: str, role: RoleKey, namespace: str) -> Action:
-    return Action(verb=verb, group=RBAC_GROUP, resource=f"{role.kind.lower()}s", namespace=namespace, name=role.name)
+def _on_role(verb: str, role: RoleKey, namespace: str) -> ApiAction:
+    return ApiAction(verb=verb, group=RBAC_GROUP, resource=f"{role.kind.lower()}s", namespace=namespace, name=role.name)
 
 
 def _unknown(role: RoleKey) -> NotFound:

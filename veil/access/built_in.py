@@ -6,17 +6,17 @@ is listed in both.
 
 from collections.abc import Mapping
 
-from veil.access.rules import ANY, Rule
+from veil.access.rules import ANY, RoleRule
 from veil.client.kinds import GROUP, RBAC_GROUP
 
 _READ = "get list watch"
 _WRITE = "create update patch delete deletecollection"
 
 
-def _rules(verbs: str, resources: Mapping[str, str]) -> tuple[Rule, ...]:
+def _rules(verbs: str, resources: Mapping[str, str]) -> tuple[RoleRule, ...]:
     """Returns one rule for each API group."""
     return tuple(
-        Rule(verbs=tuple(verbs.split()), api_groups=(group,), resources=tuple(names.split()))
+        RoleRule(verbs=tuple(verbs.split()), api_groups=(group,), resources=tuple(names.split()))
         for group, names in resources.items()
     )
 
@@ -55,12 +55,12 @@ _NODE_OPERATOR = (
     *_rules("create", {"": "pods/eviction", GROUP: "nodes/drain instances/evict clusterpolicies/draft"}),
     *_rules("get", {GROUP: "placements/audit placements/transcript"}),
     *_rules("list create delete", {GROUP: "datasets datasets/approval invitations/approval"}),
-    Rule(verbs=("get",), paths=("/metrics",)),
+    RoleRule(verbs=("get",), paths=("/metrics",)),
 )
 
-EVERYTHING = (*_rules(ANY, {ANY: ANY}), Rule(verbs=(ANY,), paths=(ANY,)))
+EVERYTHING = (*_rules(ANY, {ANY: ANY}), RoleRule(verbs=(ANY,), paths=(ANY,)))
 
-BUILT_IN: Mapping[str, tuple[Rule, ...]] = {
+BUILT_IN: Mapping[str, tuple[RoleRule, ...]] = {
     "view": _VIEW,
     "edit": _EDIT,
     "admin": _ADMIN,
@@ -69,10 +69,12 @@ BUILT_IN: Mapping[str, tuple[Rule, ...]] = {
 }
 
 FOR_EVERY_USER = (
-    Rule(verbs=("get",), paths=("/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/healthz", "/livez", "/readyz")),
+    RoleRule(
+        verbs=("get",), paths=("/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/healthz", "/livez", "/readyz")
+    ),
     *_rules("create", {"authorization.k8s.io": "selfsubjectaccessreviews selfsubjectrulesreviews"}),
     *_rules("create", {"authentication.k8s.io": "selfsubjectreviews"}),
-    Rule(verbs=("get", "post", "delete"), paths=("/tokens", "/tokens/*")),  # their routes ask for the rights to bindings
+    RoleRule(verbs=("get", "post", "delete"), paths=("/tokens", "/tokens/*")),  # their routes ask for the rights to bindings
 )
 
 WITH_ANY_ROLE = (

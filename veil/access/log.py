@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from veil.access.users import AUTHENTICATED, User
+from veil.access.users import AUTHENTICATED, ApiUser
 from veil.types import Clock, rfc3339
 
 log = logging.getLogger(__name__)
@@ -46,6 +46,7 @@ class AccessLog:
         self._refused: OrderedDict[str, int] = OrderedDict()
         """How often, by address."""
 
+    # Many arguments: each is a field of an audit event.
     def note(
         self,
         verb: str,
@@ -53,7 +54,7 @@ class AccessLog:
         user: str,
         code: int | None,
         groups: Sequence[str] = (),
-        acts_as: User | None = None,
+        acts_as: ApiUser | None = None,
         path: str = "",
         source: str = "",
         agent: str = "",

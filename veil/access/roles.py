@@ -6,8 +6,8 @@ from typing import Annotated, Any, Literal, NamedTuple, TypeVar
 import msgspec
 
 from veil.access.built_in import BUILT_IN
-from veil.access.rules import Rule
-from veil.access.users import AUTHENTICATED, User
+from veil.access.rules import RoleRule
+from veil.access.users import AUTHENTICATED, ApiUser
 from veil.errors import FieldError, ManifestInvalid
 from veil.types import Obj
 
@@ -38,7 +38,7 @@ class RoleKey(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Binding:
+class BoundRole:
     """Gives users and groups a role in one namespace, or everywhere if ``namespace`` is empty."""
 
     role: RoleKey
@@ -46,7 +46,7 @@ class Binding:
     users: frozenset[str]
     groups: frozenset[str]
 
-    def names(self, user: User) -> bool:
+    def names(self, user: ApiUser) -> bool:
         """True if ``user`` is one of the subjects."""
         return user.name in self.users or not self.groups.isdisjoint((*user.groups, AUTHENTICATED))
 
@@ -61,22 +61,24 @@ class _RoleRef(msgspec.Struct):
     name: _Name
 
 
-def rules_in(role: Obj) -> tuple[Rule, ...]:
+def rules_in(role: Obj) -> tuple[RoleRule, ...]:
     """Returns the rules of a Role or ClusterRole. Raises ManifestInvalid."""
     entries = _read(role.get("rules") or [], list[dict[str, Any]], "rules")
-    rules = _read([{key: value for key, value in one.items() if value is not None} for one in entries], tuple[Rule, ...], "rules")
+    rules = _read(
+        [{key: value for key, value in one.items() if value is not None} for one in entries], tuple[RoleRule, ...], "rules"
+    )
     if sum(rule.action_count for rule in rules) > ROLE_ACTIONS_MAX:
         raise ManifestInvalid([FieldError("rules", f"they give more than ROLE_ACTIONS_MAX={ROLE_ACTIONS_MAX} permissions")])
     return rules
 
 
-def binding_in(obj: Obj) -> Binding:
+def binding_in(obj: Obj) -> BoundRole:
     """Returns what a RoleBinding or ClusterRoleBinding says of users and groups. Raises ManifestInvalid."""
     namespace, role = RoleKey.of(obj).namespace, _read(obj.get("roleRef"), _RoleRef, "roleRef")
     subjects = _read(obj.get("subjects") or [], list[_Subject], "subjects")
     if role.kind == "Role" and not namespace:
         raise ManifestInvalid([FieldError("roleRef.kind", "a ClusterRoleBinding names a ClusterRole")])
-    return Binding(
+    return BoundRole(
         role=RoleKey(role.kind, namespace if role.kind == "Role" else "", role.name),
         namespace=namespace,
         users=frozenset(one.name for one in subjects if one.kind == "User"),

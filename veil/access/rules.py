@@ -10,7 +10,7 @@ ANY = "*"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Action:
+class ApiAction:
     """Says what a request does: a verb with a resource, or with a ``path`` that names none."""
 
     verb: str
@@ -35,7 +35,7 @@ class Action:
         return f'{self.verb} resource "{self.full_resource}"{named} in API group "{self.group}" {where}'
 
 
-class Rule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True, forbid_unknown_fields=True):
+class RoleRule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True, forbid_unknown_fields=True):
     """Holds one entry of a role's ``rules``."""
 
     verbs: tuple[str, ...]
@@ -44,7 +44,7 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defau
     resource_names: tuple[str, ...] = ()
     paths: tuple[str, ...] = msgspec.field(default=(), name="nonResourceURLs")
 
-    def allows(self, action: Action) -> bool:
+    def allows(self, action: ApiAction) -> bool:
         """True if the rule covers ``action``. A ``*`` in the action is covered by a ``*`` alone."""
         if ANY not in self.verbs and action.verb not in self.verbs:
             return False
@@ -64,10 +64,10 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defau
         """Returns how many actions :meth:`actions` yields."""
         return len(self.verbs) * (len(self.api_groups) * len(self.resources) * (len(self.resource_names) or 1) + len(self.paths))
 
-    def actions(self, namespace: str) -> Iterator[Action]:
+    def actions(self, namespace: str) -> Iterator[ApiAction]:
         """Yields each single permission that the rule gives."""
         for verb, group, both, name in product(self.verbs, self.api_groups, self.resources, self.resource_names or ("",)):
             resource, _, subresource = both.partition("/")
-            yield Action(verb=verb, group=group, resource=resource, subresource=subresource, namespace=namespace, name=name)
+            yield ApiAction(verb=verb, group=group, resource=resource, subresource=subresource, namespace=namespace, name=name)
         for verb, path in product(self.verbs, self.paths):
-            yield Action(verb=verb, path=path)
+            yield ApiAction(verb=verb, path=path)

@@ -19,7 +19,7 @@ class Grant:
 
 
 @dataclass(frozen=True, slots=True)
-class User:
+class ApiUser:
     """Names a person or a program. ``grants`` come with the credential, and count beside the bindings."""
 
     name: str
@@ -31,7 +31,7 @@ class User:
 class Credential:
     """Holds what a bearer token proves."""
 
-    user: User
+    user: ApiUser
     is_valid: Callable[[], bool] = lambda: True
     """False once the token is revoked or has expired. Each running stream asks once a second, so it must be quick."""
 

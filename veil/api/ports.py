@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from veil.access.rules import Action
-from veil.access.users import User
+from veil.access.rules import ApiAction
+from veil.access.users import ApiUser
 from veil.objects.canonical import Admitted
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
@@ -141,9 +141,9 @@ class Caller:
     controllers: bool = False
     visible: Callable[[Obj], bool] = lambda obj: True
     """Which objects exist for this caller. Asked anew for every object and event."""
-    user: User | None = None
+    user: ApiUser | None = None
     """The user of one request; None for the node's own token and sockets."""
-    may: Callable[[Action], bool] = lambda action: True
+    may: Callable[[ApiAction], bool] = lambda action: True
     """True if that user may also do another action."""
 
     @property

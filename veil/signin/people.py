@@ -12,7 +12,7 @@ from base64 import urlsafe_b64encode
 
 from msgspec.structs import replace
 
-from veil.access.users import User
+from veil.access.users import ApiUser
 from veil.client.sign_in import PENDING, SLOW_DOWN, SignInOffer, SignInProof, SignInResult
 from veil.errors import Forbidden, Unavailable
 from veil.mesh.admission import Admission, Rate
@@ -87,7 +87,7 @@ class People:
             confirmed_s=self._clock.now_s(),
         )
         lasts_s = lasts_s if given.refresh_token else UNRENEWED_S
-        token, record = await self._tokens.for_person(User(person.name, person.groups), session, lasts_s)
+        token, record = await self._tokens.for_person(ApiUser(person.name, person.groups), session, lasts_s)
         return SignInResult(token, person.name, person.groups, rfc3339(record.expires_s))
 
     def is_own(self, session: ProviderSession) -> bool:
@@ -134,7 +134,7 @@ class People:
                 raise
             if person.subject != session.subject:
                 raise Forbidden("the provider names another person", hint="sign in again")
-            user = User(person.name, person.groups)
+            user = ApiUser(person.name, person.groups)
         await self._tokens.update(replace(record, user=user, session=replace(session, confirmed_s=self._clock.now_s())))
 
     def _admit(self, source: str) -> None:

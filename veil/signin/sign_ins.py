@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from veil.access.users import Credential, Unauthenticated, User
+from veil.access.users import ApiUser, Credential, Unauthenticated
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX
 from veil.config import OidcSettings
 from veil.errors import Forbidden, NotFound, Unavailable, VeilError
@@ -51,7 +51,7 @@ class SignIns:
             person = await self._people.provider.person(token)
         except Forbidden as error:
             raise Unauthenticated(error.message, hint=error.hint) from error
-        return Credential(User(person.name, person.groups), lambda: self._clock.now_s() < person.expires_s)
+        return Credential(ApiUser(person.name, person.groups), lambda: self._clock.now_s() < person.expires_s)
 
     def credential(self, token: str) -> Credential:
         """Returns what an issued token proves, until it ends or its user loses a group. Raises Unauthenticated, Unavailable."""
@@ -83,7 +83,7 @@ class SignIns:
         if self._people is not None:
             await self._people.close()
 
-    def _user(self, token: str) -> User:
+    def _user(self, token: str) -> ApiUser:
         is_session = token.startswith(SESSION_PREFIX)
         what, hint = ("session", "run `veil login`") if is_session else ("token", "`veil token create` makes a new one")
         record, now_s = self.tokens.find(token), self._clock.now_s()

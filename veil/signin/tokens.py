@@ -8,7 +8,7 @@ from pathlib import Path
 
 import msgspec
 
-from veil.access.users import Grant, User
+from veil.access.users import ApiUser, Grant
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, TokenWish
 from veil.durable import replace_file, sync_folder
 from veil.errors import InvalidInput, LimitExceeded, StorageUnavailable
@@ -50,7 +50,7 @@ class IssuedToken(msgspec.Struct, frozen=True, kw_only=True, tag="veil.token/1")
 
     name: str
     digest: str
-    user: User
+    user: ApiUser
     created_by: str
     created_s: float
     expires_s: float
@@ -113,10 +113,10 @@ class IssuedTokens:
             if sum(one.created_by == creator and not one.session for one in self.valid()) >= TOKENS_PER_CREATOR_MAX:
                 raise LimitExceeded(f"you have TOKENS_PER_CREATOR_MAX={TOKENS_PER_CREATOR_MAX} tokens", hint="revoke one")
             name = self._name(wish.name or "program")
-            user = User(f"token:{name}", grants=(Grant(wish.role, wish.namespace),))
+            user = ApiUser(f"token:{name}", grants=(Grant(wish.role, wish.namespace),))
             return await self._issue(name, user, creator, wish.expires_seconds, None)
 
-    async def for_person(self, user: User, session: ProviderSession, lasts_s: float) -> tuple[str, IssuedToken]:
+    async def for_person(self, user: ApiUser, session: ProviderSession, lasts_s: float) -> tuple[str, IssuedToken]:
         """Returns the token of a new session, and its record. Raises LimitExceeded."""
         async with self._writing:
             sessions = [one for one in self.valid() if one.session]
@@ -144,7 +144,7 @@ class IssuedTokens:
             await self.revoke(one)
 
     async def _issue(
-        self, name: str, user: User, creator: str, lasts_s: float, session: ProviderSession | None
+        self, name: str, user: ApiUser, creator: str, lasts_s: float, session: ProviderSession | None
     ) -> tuple[str, IssuedToken]:
         token = (SESSION_PREFIX if session else PROGRAM_PREFIX) + self._random.bytes(SECRET_BYTES).hex()
         now_s, digest = self._clock.now_s(), _digest(token)

@@ -68,7 +68,7 @@ def container(served: FakeNode, tmp_path: Path) -> Path:
     root = tmp_path / "container"
     root.mkdir()
 
-    async def open_exec(instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def open_exec(instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str) -> ExecSession:
         pipe = asyncio.subprocess.PIPE
         try:
             return Running(await asyncio.create_subprocess_exec(*command, cwd=root, stdin=pipe, stdout=pipe, stderr=pipe))

@@ -39,7 +39,7 @@ async def port(served: FakeNode) -> AsyncIterator[int]:
         writer.write(b"bye")
         writer.close()
 
-    async def open_port(instance: Obj, port: int) -> ExecSession:
+    async def open_port(instance: Obj, port: int, *, user: str) -> ExecSession:
         return await connect(OwnNetwork(), "main", port)  # type: ignore[arg-type]
 
     served.store.put(an_instance(node="n1"))

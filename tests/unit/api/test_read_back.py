@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from tests.doubles.api import FakeNode
 from tests.unit.objects.world import World, cluster, envelope_of, valid
+from veil.access.role_book import RoleBook
 from veil.api.kinds import KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.server import ApiServer
@@ -67,6 +68,7 @@ async def home(tmp_path: Path) -> AsyncIterator[HomeNode]:
         await world.first.chain.set_policy(write_policy(NEW_CLUSTER))
         await world.settle()
         served = FakeNode(tmp_path)
+        served.roles = RoleBook(tmp_path / "roles", world.first.store, str.encode, served.sources.clock)
         sources = dataclasses.replace(served.sources, store=world.first.store, writer=world.first.writer)
         served.server = ApiServer(sources, served.access_log)
         await served.start()

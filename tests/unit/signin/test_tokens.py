@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.access.users import User
+from veil.access.users import ApiUser
 from veil.client.sign_in import TokenWish
 from veil.errors import LimitExceeded, StorageUnavailable
 from veil.signin import tokens
@@ -37,7 +37,7 @@ async def test_a_token_and_its_revocation_outlive_the_node(tmp_path: Path) -> No
 
 async def test_a_revocation_counts_while_the_disk_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     issued = opened(tmp_path)
-    _, record = await issued.for_person(User("ada"), SESSION, 60)
+    _, record = await issued.for_person(ApiUser("ada"), SESSION, 60)
     with monkeypatch.context() as patch:
         patch.setattr(tokens, "_delete", Mock(side_effect=OSError))
         with pytest.raises(StorageUnavailable):
@@ -52,10 +52,10 @@ async def test_one_user_cannot_use_up_the_room_of_others(tmp_path: Path, monkeyp
     for name, limit in (("TOKENS_PER_CREATOR_MAX", 1), ("SESSIONS_PER_PERSON_MAX", 2), ("SESSIONS_MAX", 3)):
         monkeypatch.setattr(tokens, name, limit)
     issued = opened(tmp_path)
-    made = [(await issued.for_person(User(name), SESSION, 60))[1] for name in ("ada", "bob", "ada", "ada")]
+    made = [(await issued.for_person(ApiUser(name), SESSION, 60))[1] for name in ("ada", "bob", "ada", "ada")]
     assert issued.valid() == made[1:]
     with pytest.raises(LimitExceeded, match="SESSIONS_MAX"):
-        await issued.for_person(User("eve"), SESSION, 60)
+        await issued.for_person(ApiUser("eve"), SESSION, 60)
     for creator in ("ada", "bob"):
         await issued.for_program(WISH, creator)
     with pytest.raises(LimitExceeded, match="TOKENS_PER_CREATOR_MAX"):

@@ -45,6 +45,8 @@ files:
   - { name: renewal/, since: "0.8.0" }
   # standing, NUMBER.consent and NUMBER.accepted, as messages (veil/node/epochs/consent_files.py), and the empty file begun
   - { name: consents/, since: "0.8.0" }
+  # ORGANISATION/NAMESPACE.roles and ORGANISATION/_cluster.roles, as the message veil/role-scope.1
+  - { name: roles/, since: "0.8.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
   # secp256k1: 64 hexadecimal digits
@@ -246,6 +248,11 @@ messages:
     veil/sources-question.1: "eca9ab2"
     veil/source-status.1: "eca9ab2"
     veil/sources-answer.1: "eca9ab2"
+    veil/for-user.1: "0.8.0"
+    veil/role-record.1: "0.8.0"
+    veil/role-scope.1: "0.8.0"
+    veil/roles-question.1: "0.8.0"
+    veil/roles-answer.1: "0.8.0"
     veil/autoscalers-question.1: "0.6.0"
     veil/autoscaler-status.1: "0.6.0"
     veil/autoscalers-answer.1: "0.6.0"

@@ -4,7 +4,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from veil.access.log import SOURCE_HEADER, AccessLog
-from veil.access.users import User
+from veil.access.users import ApiUser
 from veil.api.access.authentication import CREDENTIAL, is_open
 from veil.api.access.guard import IMPERSONATED, ON_ADMISSION
 from veil.api.ports import Caller
@@ -53,10 +53,10 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
         if is_read and code != 403:
             return
         credential = request.get(CREDENTIAL)
-        user = credential.user if credential else User("system:anonymous" if is_open(request) else caller.username)
+        user = credential.user if credential else ApiUser("system:anonymous" if is_open(request) else caller.username)
         is_frequent = is_read or (target.subresource in _ASKED_AGAIN if target else is_open(request))
         if person := request.get(PERSON):
-            user, is_frequent = User(person), False
+            user, is_frequent = ApiUser(person), False
         log.note(
             "get" if is_read else _VERBS.get(request.method, "create"),
             user=user.name,

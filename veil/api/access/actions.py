@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from aiohttp import web
 
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.api.targets import RequestTarget, is_true, parse_target
 
 OBJECTS_ROUTE = "objects"
@@ -19,7 +19,7 @@ _RESOURCE_ROUTE = re.compile(
 )
 
 
-def action_of(request: web.Request) -> Action:
+def action_of(request: web.Request) -> ApiAction:
     """Returns the action of ``request``. Raises Rejected (404) for an unknown kind."""
     route = request.match_info.route
     if route.name == OBJECTS_ROUTE:
@@ -31,15 +31,15 @@ def action_of(request: web.Request) -> Action:
         return replace(action, name=selected[1]) if selected and is_narrowed else action
     found = _RESOURCE_ROUTE.fullmatch(route.resource.canonical) if route.resource is not None else None
     if found is None:
-        return Action(verb="get" if request.method == "HEAD" else request.method.lower(), path=request.path.rstrip("/") or "/")
+        return ApiAction(verb="get" if request.method == "HEAD" else request.method.lower(), path=request.path.rstrip("/") or "/")
     parts = {name: text.format_map(request.match_info) for name, text in found.groupdict("").items()}
-    return Action(verb=_verb(request, parts["name"], can_watch=False), **parts)
+    return ApiAction(verb=_verb(request, parts["name"], can_watch=False), **parts)
 
 
-def action_on(target: RequestTarget, verb: str) -> Action:
+def action_on(target: RequestTarget, verb: str) -> ApiAction:
     """Returns ``verb`` on ``target``. A Namespace counts as being in itself, as in Kubernetes."""
     resource = target.kind.resource
-    return Action(
+    return ApiAction(
         verb=verb,
         group=resource.group,
         resource=resource.plural,

@@ -8,8 +8,8 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from veil.access.authorizer import Authorizer
-from veil.access.rules import Action
-from veil.access.users import Unauthenticated, User
+from veil.access.rules import ApiAction
+from veil.access.users import ApiUser, Unauthenticated
 from veil.api.access.actions import OBJECTS_ROUTE, action_of
 from veil.api.access.authentication import CREDENTIAL
 from veil.api.access.guests import Guest
@@ -33,12 +33,12 @@ class Permit:
 
 
 PERMIT = web.RequestKey("permit", Permit)
-IMPERSONATED = web.RequestKey("impersonated", User)
+IMPERSONATED = web.RequestKey("impersonated", ApiUser)
 ON_ADMISSION = web.RequestKey[Callable[[], None]]("on admission")
 """What to call once the request's user is known."""
 
 
-def user_of(request: web.Request) -> User | None:
+def user_of(request: web.Request) -> ApiUser | None:
     """Returns the user whose roles count; None for the node's own token and sockets."""
     credential = request.get(CREDENTIAL)
     return request.get(IMPERSONATED) or (credential.user if credential else None)
@@ -86,27 +86,27 @@ class Guard:
         finally:
             watching.cancel()
 
-    def _judge(self, request: web.Request, action: Action) -> frozenset[str] | None:
+    def _judge(self, request: web.Request, action: ApiAction) -> frozenset[str] | None:
         """Returns the namespaces to which a list is narrowed, if it is. Raises Unauthenticated, Forbidden."""
         credential, user = request.get(CREDENTIAL), user_of(request)
         if credential is not None and not credential.is_valid():
             raise Unauthenticated("the token has expired or was revoked")
         if credential is not None and (other := request.get(IMPERSONATED)) is not None and not _is_discovery(action):
             for resource, name in (("users", other.name), *(("groups", group) for group in other.groups)):
-                self._authorizer.check(credential.user, Action(verb="impersonate", resource=resource, name=name))
+                self._authorizer.check(credential.user, ApiAction(verb="impersonate", resource=resource, name=name))
         if not _asks_for_permitted(request, action) or self._authorizer.allows(user, action):
             self._authorizer.check(user, action)
             return None
         names = map(_namespace_of, self._store.list("Namespace"))
         return frozenset(name for name in names if self._authorizer.allows(user, replace(action, namespace=name)))
 
-    def _impersonated(self, request: web.Request) -> User:
+    def _impersonated(self, request: web.Request) -> ApiUser:
         if self._caller.controllers or isinstance(self._caller, Guest):
             raise Forbidden("guests and controllers cannot act as another user", hint="leave out --as and --as-group")
         name, groups = request.headers.get("Impersonate-User", ""), request.headers.getall("Impersonate-Group", ())
         if not all(one and one.isprintable() for one in (name, *groups)):
             raise InvalidInput("acting as another user needs that user's name, and printable names", hint="add --as USER")
-        return User(name, tuple(groups))
+        return ApiUser(name, tuple(groups))
 
     async def _end(self, permit: Permit, is_permitted: Callable[[], bool], revoked: asyncio.Event) -> None:
         try:
@@ -122,12 +122,12 @@ class Guard:
             permit.ended.set()
 
 
-def _is_discovery(action: Action) -> bool:
+def _is_discovery(action: ApiAction) -> bool:
     """True for what is the same for every user. kubectl asks there first, and shows no message if it is refused there."""
     return action.verb == "get" and action.path.strip("/").partition("/")[0] in ("api", "apis", "openapi")
 
 
-def _asks_for_permitted(request: web.Request, action: Action) -> bool:
+def _asks_for_permitted(request: web.Request, action: ApiAction) -> bool:
     """True for a list or watch across namespaces that is content with those in which the user may do it."""
     if (
         not is_true(request.query.get(PERMITTED, ""))

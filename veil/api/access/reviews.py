@@ -3,7 +3,7 @@
 import msgspec
 
 from veil.access.authorizer import Authorizer
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.access.users import AUTHENTICATED
 from veil.api.access import rights
 from veil.api.access.actions import action_on
@@ -22,8 +22,8 @@ _WITH_OWN_ROUTES = (GROUP, "metrics.k8s.io")
 
 
 class _Question(msgspec.Struct, rename="camel"):
-    resource_attributes: Action | None = None
-    non_resource_attributes: Action | None = None
+    resource_attributes: ApiAction | None = None
+    non_resource_attributes: ApiAction | None = None
     namespace: str = ""
 
 
@@ -46,7 +46,7 @@ def rules(caller: Caller, authorizer: Authorizer, asked: Obj) -> Obj:
     """Returns the answer to a SelfSubjectRulesReview: one rule for each resource, with the verbs that :func:`access` allows."""
     namespace = _question(asked).namespace
     served = [
-        Action(verb=verb, group=kind.resource.group, resource=resource, subresource=subresource, namespace=namespace)
+        ApiAction(verb=verb, group=kind.resource.group, resource=resource, subresource=subresource, namespace=namespace)
         for kind in KINDS
         for entry in entries_of(kind)
         for resource, _, subresource in [entry["name"].partition("/")]
@@ -96,7 +96,7 @@ def _question(asked: Obj) -> _Question:
         raise InvalidInput(f"spec: {error}") from error
 
 
-def _refusal(caller: Caller, authorizer: Authorizer, action: Action) -> str:
+def _refusal(caller: Caller, authorizer: Authorizer, action: ApiAction) -> str:
     """Adds what no role changes: some kinds cannot be written. kubectl names a namespace also for what is in none."""
     kind = _BY_NAME.get((action.group, action.resource))
     is_served = kind is not None or action.path or action.group in _WITH_OWN_ROUTES or action.verb == "impersonate"

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.api.access.guests import Guest
 from veil.api.ports import Caller
 from veil.client.kinds import GROUP
@@ -17,7 +17,7 @@ _WITH_TEMPLATES = ("Workload", "CronJob", "Revision")
 def reads_secrets(caller: Caller, namespace: str) -> bool:
     """True if ``caller`` may read the Secrets of ``namespace``."""
     return not isinstance(caller, Guest) and any(
-        caller.may(Action(verb="get", group=group, resource="secrets", namespace=namespace)) for group in ("", GROUP)
+        caller.may(ApiAction(verb="get", group=group, resource="secrets", namespace=namespace)) for group in ("", GROUP)
     )
 
 

@@ -6,7 +6,7 @@ from functools import partial
 
 from aiohttp import web
 
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.api import watches
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
 from veil.api.access.guests import Guest
@@ -28,7 +28,7 @@ from veil.client.requests import APPLY
 from veil.errors import InvalidInput
 from veil.types import Obj
 
-EVICTING = Action(verb="create", resource="pods", subresource="eviction")
+EVICTING = ApiAction(verb="create", resource="pods", subresource="eviction")
 
 
 class ObjectRoutes:

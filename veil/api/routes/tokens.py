@@ -2,7 +2,7 @@
 
 from aiohttp import web
 
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.access.users import Grant
 from veil.api.access.access_log import CREATED
 from veil.api.access.authentication import CREDENTIAL
@@ -64,9 +64,9 @@ class TokenRoutes:
         return [one for one in tokens if user.name in (one.user.name, one.created_by) or one.grant.namespace in allowed]
 
 
-def _unbinding(namespace: str) -> Action:
+def _unbinding(namespace: str) -> ApiAction:
     resource = "rolebindings" if namespace else "clusterrolebindings"
-    return Action(verb="delete", group=RBAC_GROUP, resource=resource, namespace=namespace)
+    return ApiAction(verb="delete", group=RBAC_GROUP, resource=resource, namespace=namespace)
 
 
 def _refuse_dry_run(request: web.Request) -> None:

@@ -27,6 +27,7 @@ def whoami(connection: NodeConnection) -> None:
         click.echo(f"{label + ':':14}{', '.join(values)}")
 
 
+# Many arguments: click passes one for each option.
 @auth.command(
     "can-i",
     epilog=examples(

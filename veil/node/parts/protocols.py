@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.access.users import User
+from veil.access.users import ApiUser
 from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
@@ -88,4 +88,4 @@ def _note_session(state: ClusterState, peer: PeerId, key: ReplicaKey, what: str,
     namespace, workload = state.view.names(key.object_id)
     name = instance_name(workload, key.generation, key.replica) if workload else key.text
     on = {"resource": "instances", "apiGroup": GROUP, "namespace": namespace, "name": name, "subresource": what}
-    state.access_log.note("create", user=f"node:{peer_id_text(peer)}", code=None, on=on, acts_as=User(user) if user else None)
+    state.access_log.note("create", user=f"node:{peer_id_text(peer)}", code=None, on=on, acts_as=ApiUser(user) if user else None)

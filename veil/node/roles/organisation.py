@@ -1,7 +1,7 @@
 """Reads from the registry which nodes share this node's roles, and what their organisation may do in a namespace."""
 
 from veil.access.access import Access
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.access.table import SUBRESOURCES, Content, reads
 from veil.api.kinds import KINDS as SERVED
 from veil.chain.records import Right
@@ -46,7 +46,7 @@ class OwnOrganisation:
         envelope = envelope_of(row) if row is not None else None
         return None if envelope is None else envelope.uid + self._projection.life(envelope.object_id).name
 
-    def refusal(self, action: Action) -> str:
+    def refusal(self, action: ApiAction) -> str:
         """Returns why the registry does not allow ``action``, if so. Objects need no such check for reading: a node opens only
         those that it may."""
         is_write = action.verb in _WRITES and (action.group, action.resource) in _ANCHORED
@@ -67,7 +67,7 @@ class OwnOrganisation:
             return ""
         return f'the registry gives this node no right to {content} in the namespace "{namespace}"'
 
-    def _unwritten(self, action: Action) -> str:
+    def _unwritten(self, action: ApiAction) -> str:
         of, row, is_itself = namespace_id(action.namespace), self._namespace(action.namespace), action.resource == "namespaces"
         if row is None:
             return "" if is_itself else f'there is no namespace "{action.namespace}"'

@@ -11,7 +11,7 @@ from tests.doubles.roles import Asker, NamesAsTokens, a_binding, a_role, a_rule,
 from tests.doubles.waiting import until
 from veil.access.built_in import BUILT_IN
 from veil.access.roles import ROLE_ACTIONS_MAX
-from veil.access.rules import Action
+from veil.access.rules import ApiAction
 from veil.api.access import guard
 from veil.api.access.role_writes import WITHOUT_EFFECT
 from veil.api.kinds import KINDS
@@ -137,7 +137,7 @@ async def test_secret_files_in_a_template_are_for_those_who_read_secrets(api: As
 def test_built_in_roles_treat_all_forms_of_a_kind_alike() -> None:
     for kind in (kind for kind in KINDS if kind.resource.namespaced):
         for verb in ("list", "create") if kind.anchored else ("list",):
-            action = Action(verb=verb, group=kind.resource.group, resource=kind.resource.plural)
+            action = ApiAction(verb=verb, group=kind.resource.group, resource=kind.resource.plural)
             found = [any(rule.allows(action) for rule in BUILT_IN[role]) for role in ("view", "edit", "admin")]
             assert found == [verb == "list" and kind.stored != "Secret" and not kind.grants, not kind.grants, True], action
 

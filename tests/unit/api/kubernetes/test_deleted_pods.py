@@ -79,7 +79,7 @@ async def test_whether_it_has_ended_may_stay_unknown(
         async def read(self) -> None:
             raise NodeUnavailable("node-1 does not answer")
 
-    async def restart(instance: Obj, *, grace_s: int | None) -> ExecSession:
+    async def restart(instance: Obj, *, grace_s: int | None, user: str) -> ExecSession:
         return Lost()
 
     monkeypatch.setattr(served.execs, "restart", restart)

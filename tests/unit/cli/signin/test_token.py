@@ -11,8 +11,8 @@ from tests.doubles.api import FakeNode
 from tests.doubles.clocks import HandClock
 from tests.unit.cli.invocation import Veil
 from veil.access.authorizer import Authorizer, RolesInEffect
-from veil.access.roles import Binding, RoleKey
-from veil.access.users import Credential, User
+from veil.access.roles import BoundRole, RoleKey
+from veil.access.users import ApiUser, Credential
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.config import OidcSettings
@@ -24,7 +24,7 @@ CREATE = ("token", "create", "--role")
 
 class ByName:
     async def authenticate(self, token: str) -> Credential | None:
-        return Credential(User(token)) if token in ("admin", "edit") else None
+        return Credential(ApiUser(token)) if token in ("admin", "edit") else None
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ async def served(tmp_path: Path, clock: HandClock) -> AsyncIterator[FakeNode]:
     """The people `admin` and `edit` have those roles in the default namespace."""
     node, sign_ins = FakeNode(tmp_path), SignIns(OidcSettings(), tmp_path, clock, SystemRandom())
     bindings = [
-        Binding(role=RoleKey("ClusterRole", "", role), namespace="default", users=frozenset({role}), groups=frozenset())
+        BoundRole(role=RoleKey("ClusterRole", "", role), namespace="default", users=frozenset({role}), groups=frozenset())
         for role in ("admin", "edit")
     ]
     node.give(sign_ins=sign_ins, authenticators=(sign_ins, ByName()), authorizer=Authorizer(lambda: RolesInEffect({}, bindings)))
