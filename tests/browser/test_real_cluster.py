@@ -11,7 +11,6 @@ import pytest
 
 from tests.e2e.cluster.backups import NOTES, backup_secret
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually, kill, restart_node
-from tests.e2e.cluster.images import manifest_of
 from veil.cli.ui import words
 from veil.client.kubeconfig import load
 from veil.config import ENV_FILE
@@ -119,7 +118,7 @@ def site(cluster: Cluster, tmp_path: Path) -> None:
 
 
 async def test_a_program_reads_a_dataset_once_it_is_approved(site: None, cluster: Cluster, page: Any, tmp_path: Path) -> None:
-    image = f"veil.dev/busybox:1@{await asyncio.to_thread(manifest_of, cluster, 'veil.dev/busybox:1')}"
+    image = "veil.dev/busybox:1"
     mounts = [{"name": "heart", "mountPath": "/data"}]
     container = {"name": "main", "image": image, "command": ["sh", "-c", "cat /data/rows; sleep 999"], "volumeMounts": mounts}
     template = {"containers": [container], "volumes": [{"name": "heart", "dataset": {"name": "heart"}}]}

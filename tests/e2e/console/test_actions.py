@@ -11,6 +11,7 @@ from veil.client.rollouts import RESTARTED_AT
 from veil.datasets.site import DatasetFiles
 from veil.objects import revisions
 from veil.types import Obj
+from veil.wire.peers.backups import ListedCopy
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 
@@ -103,7 +104,10 @@ async def test_a_claim_is_backed_up_and_an_empty_backup_is_restored_after_a_seco
     assert len(sample.home.copies["files"]) == 1
 
     sample.home.sizes["files"] = 1000
-    await page.get_by_role("button", name="Restore").click()
+    sample.home.copies["files"].insert(0, ListedCopy(id="a" * 64, at_s=1, size_bytes=1 << 20))
+    await page.get_by_role("button", name="Look in the repository").click()
+    await expect(page.get_by_role("table", name="Backups")).to_contain_text("1 MiB")
+    await page.get_by_role("button", name="Restore").first.click()
     await page.get_by_label("to confirm").fill("files")
     await page.get_by_role("dialog").get_by_role("button", name="Restore").click()
     await expect(page.get_by_role("alert")).to_contain_text("is empty")
@@ -111,7 +115,15 @@ async def test_a_claim_is_backed_up_and_an_empty_backup_is_restored_after_a_seco
     await page.get_by_label("Restore it anyway").check()
     await page.get_by_role("dialog").get_by_role("button", name="Restore").click()
     await expect(page.get_by_text("Restored from the backup of")).to_be_visible()
-    assert sample.home.replaced
+    assert len(sample.home.replaced) == 1
+
+    sample.home.lasts_s["restore"] = 3600
+    await page.get_by_role("button", name="Restore", exact=True).last.click()
+    await page.get_by_label("to confirm").fill("files")
+    await page.get_by_role("dialog").get_by_role("button", name="Restore").click()
+    await page.get_by_role("button", name="Stop the restore").click()
+    await expect(page.get_by_text("The restore was stopped")).to_be_visible()
+    assert len(sample.home.replaced) == 1
 
 
 async def test_a_program_is_approved_in_the_persons_name(sample: SampleConsole, page: Any, tmp_path: Path) -> None:
