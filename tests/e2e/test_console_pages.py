@@ -27,7 +27,7 @@ SHOWS = {
     "datasets": "lab asks to run",
     "workloads": "3 workloads",
     "workload": "shop.example.org",
-    "why": "Scale",
+    "why": "No node has room",
     "apply": "Check only",
     "log": "GET /basket",
     "members": "Asking to join: school",
@@ -81,6 +81,11 @@ async def test_they_are_for_everybody(tmp_path: Path) -> None:
             await expect(page.locator("main")).not_to_contain_text(THE_CODES_WORDS, use_inner_text=True)
             await expect(page.get_by_text("Reading…")).to_have_count(0)
             found |= await troubles(page, name, dark=number % 3 == 0)  # all screens have the same colours
+        await page.evaluate("(where) => { location.hash = where }", SCREENS["workload"])
+        await page.get_by_role("button", name="Delete").click()
+        await page.get_by_label("to confirm").fill("web")
+        found |= await troubles(page, "question")
+        await page.get_by_role("button", name="Cancel").click()
         assert not found
         for number, title in enumerate(TITLES, 1):
             await page.keyboard.press(str(number))

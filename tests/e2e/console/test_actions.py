@@ -66,6 +66,7 @@ async def test_a_workload_is_scaled_restarted_undone_and_deleted(sample: SampleC
     await expect(page.locator("section", has=page.get_by_role("img", name="CPU over time"))).to_contain_text("0.75 cores")
 
     scale = page.get_by_role("button", name="Scale").first
+    await scale.wait_for()
     for _ in range(3):
         await page.keyboard.press("Tab")
     await expect(scale).to_be_focused()
