@@ -109,7 +109,7 @@ def site(cluster: Cluster, tmp_path: Path) -> None:
     (data := tmp_path / "heart").mkdir(mode=0o755)
     (data / "rows").write_text("41 patients\n")
     (home / "datasets.yaml").write_text(
-        json.dumps({"datasets": {"heart": {"path": str(data), "contact": "us", "owners": [owner]}}})
+        json.dumps({"datasets": {"heart": {"path": str(data), "contact": "us", "allow": ["logs"], "owners": [owner]}}})
     )
     with (home / ENV_FILE).open("a") as settings:
         settings.write("VEIL_API_APPROVALS=datasets\n")

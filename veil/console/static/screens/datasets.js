@@ -10,15 +10,15 @@ const Program = ({ of: { image, digest, sets } }) => html`<dl><dt>Image</dt><dd>
   ${!sets.command && html`<dt>Command</dt><dd>the image's own</dd>`}
   ${Object.entries(sets).map(([name, value]) => html`<dt>Sets ${name}</dt><dd><code>${visibly(JSON.stringify(value))}</code></dd>`)}</dl>`;
 
-const Dataset = ({ of: { name, requests, waiting, approvals, problem, path, owners, connectTo }, cluster, again }) => {
+const Dataset = ({ of: { name, requests, waiting, approvals, problem, path, owners, connectTo, allow, variables }, cluster, again }) => {
   const may = useRights({ approve: "create datasets/approval" }, "", name), named = (accounts) => [...new Set(accounts.map((one) => whose(cluster, one)))].join(", ");
   const approve = (request) => ({ note }) => ask(`${API}/datasets/${name}/approval`, { method: "POST", body: JSON.stringify({ request, note }) }).then(again);
   if (!waiting) return html`<section class="card"><h2>${name}</h2><p>${counted(requests, "program")} to decide on</p></section>`;
   return html`<section class="card"><h2>${name}</h2><${Problem} text=${problem} />
-    <${Facts} facts=${{ Folder: path, "Open to": named(owners) || "no organisation", "Programs may connect to": connectTo.join(", ") || "nothing" }} />
+    <${Facts} facts=${{ Folder: path, "Open to": named(owners) || "no organisation", "Programs may connect to": connectTo.join(", ") || "nothing", "Allowed without approval": [...allow, ...variables.map((one) => `$${one}`)].join(", ") }} />
     ${waiting.map((one) => html`<div class="reason" key=${one.id}><p><strong>${named(one.owners)} asks to run ${one.workload}</strong></p><p class="note">Since ${moment(one.time)}: ${one.why}.</p><${Program} of=${one} />
       ${may.approve && one.digest && html`<${Action} main label="Approve" title=${`Let this program read ${name}?`} run=${approve(one.id)}><${Program} of=${one} />
-        <p>It can read all of the dataset, and its owner reads its log. The dataset's record keeps this approval.</p><label>Note for the record (optional) <input name="note" /></label><//>`}</div>`)}
+        <p>It can read all of the dataset. The dataset's record keeps this approval.</p><label>Note for the record (optional) <input name="note" /></label><//>`}</div>`)}
     <h3>Approved</h3><${List} label=${`Approved for ${name}`} rows=${approvals} empty="Nothing besides what its rules name." columns=${{
       What: (one) => (one.owner ? whose(cluster, one.owner) : visibly(shortImage(one.image))), By: (one) => one.by, When: (one) => moment(one.time),
     }} /></section>`;
