@@ -157,7 +157,7 @@ def lying(served: FakeNode, container: Path, monkeypatch: pytest.MonkeyPatch) ->
     """Sets what the container's tar says: it may be a program that lies."""
     real = served.execs.open_exec
 
-    async def say(instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def say(instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str) -> ExecSession:
         return await real(instance, container=container, command=["cat", "lie"], tty=tty)
 
     monkeypatch.setattr(served.execs, "open_exec", say)

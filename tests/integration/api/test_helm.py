@@ -9,9 +9,10 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.doubles.api import FakeNode, an_instance
-from tests.doubles.roles import a_binding, asking
+from tests.doubles.roles import a_binding, a_role, a_rule, asking
 from tests.unit.docs.proofs import ROOT
 from veil.objects import revisions
 from veil.rollout.status import workload_status
@@ -64,3 +65,23 @@ async def test_what_is_ready_is_ready_to_helm(served: FakeNode, kubeconfig: Path
         await helm("upgrade", f"shop-{number}", "./shop", "--set=image.tag=2", *way, "--timeout=20s")
         if way[0].startswith("--wait"):
             await helm("rollback", f"shop-{number}", "1", *way, "--timeout=20s")
+
+
+@pytest.mark.skipif(HELM is None, reason="there is no helm")
+async def test_a_chart_with_roles_for_its_service_account_comes_and_goes(
+    served: FakeNode, kubeconfig: Path, tmp_path: Path
+) -> None:
+    roles = [
+        a_role("app", a_rule("*", "widgets", "example.org") | {"resourceNames": None}, namespace=one) for one in ("default", "")
+    ]
+    bindings = [a_binding("app", one, namespace=one["metadata"].get("namespace", ""), kind="ServiceAccount") for one in roles]
+    metadata = {"name": "app", "namespace": "default", "labels": {"revision": "r{{ .Release.Revision }}"}}
+    (templates := tmp_path / "app" / "templates").mkdir(parents=True)
+    (templates.parent / "Chart.yaml").write_text("{apiVersion: v2, name: app, version: 1.0.0}")
+    (templates / "roles.yaml").write_text(yaml.safe_dump_all([one | {"metadata": metadata} for one in (*roles, *bindings)]))
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
+    for line, count in (("install app ./app", 1), ("upgrade app ./app", 1), ("uninstall app", 0)):
+        command = [str(HELM), *line.split()]
+        done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True, env=environment, cwd=tmp_path)
+        assert (done.returncode, served.store.count("ClusterRoleBinding")) == (0, count), done.stderr
+        assert not count or "containers get no token" in done.stderr
