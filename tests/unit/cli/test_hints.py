@@ -18,7 +18,7 @@ def test_what_needs_no_namespace_gets_none(command: str) -> None:
     assert in_namespace(f"see `veil {command}` first", "shop") == f"see `veil {command}` first"
 
 
-def test_the_list_has_the_commands_with_the_option_but_those_that_read_files() -> None:
+def test_the_list_has_the_commands_with_the_option_but_those_that_look_for_no_object() -> None:
     def has_it(command: click.Command) -> bool:
         if isinstance(command, click.Group):
             return all(map(has_it, command.commands.values()))
@@ -26,4 +26,4 @@ def test_the_list_has_the_commands_with_the_option_but_those_that_read_files() -
 
     context = click.Context(veil)
     found = {name for name in veil.list_commands(context) if has_it(veil.get_command(context, name))}
-    assert found - {"apply", "convert", "diff", "fits"} == set(NAMESPACED)
+    assert found - {"apply", "convert", "diff", "fits", "login"} == set(NAMESPACED)

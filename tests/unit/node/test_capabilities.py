@@ -160,9 +160,10 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
     async with whole_node(tmp_path) as whole:
         waits = {loop.name: loop.needs_chain for one in whole.node.capabilities for loop in one.loops()}
         sources = whole.node.listeners.api._sources
-    assert {name for name, needs_chain in waits.items() if not needs_chain} == {"jobs on claims", "port for joiners"}
+    assert {name for name, needs_chain in waits.items() if not needs_chain} == {"jobs on claims", "port for joiners", "sessions"}
     assert waits.keys() >= {"GitSources", "copies of claims", "autoscalers", "statuses of autoscalers", "sites", "certificates"}
     assert None not in (sources.previewer, sources.backups)
+    assert list(sources.authenticators) == [sources.sign_ins] == [whole.node.listeners.console._sign_ins]
 
 
 async def test_a_change_of_the_sites_wakes_the_services_and_shows_in_the_condition() -> None:

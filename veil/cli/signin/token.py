@@ -21,7 +21,7 @@ def token() -> None:
     """Create, list and revoke tokens for programs. A token is valid at the node that made it."""
 
 
-@token.command()
+@token.command(short_help="create a token with one role")
 @click.argument("name", default="")
 @click.option("--role", required=True, help="view, edit, admin, node-operator or another ClusterRole")
 @namespace_option
@@ -55,7 +55,7 @@ def create(
         click.echo(printable(f"token {made['name']} expires at {made['expires']}; it is shown only now"), err=True)
 
 
-@token.command("list")
+@token.command("list", short_help="list tokens and sessions")
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print JSON or YAML instead of a table")
 @click.pass_obj
 def list_tokens(connection: NodeConnection, output: str | None) -> None:
@@ -73,7 +73,7 @@ def list_tokens(connection: NodeConnection, output: str | None) -> None:
         click.echo("no tokens", err=True)
 
 
-@token.command()
+@token.command(short_help="end a token or a session")
 @click.argument("name")
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print what was revoked")
 @click.pass_obj
