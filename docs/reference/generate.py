@@ -11,7 +11,7 @@ from docs.reference import cli_page, kind_pages, kubernetes_page
 from docs.reference.markdown import table
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
 from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, keys, network, placement
-from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings
+from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
 
 FOLDER = Path(__file__).parent
 
@@ -33,6 +33,7 @@ def pages() -> dict[str, str]:
             "What others may cost": _settings(MeshLimits),
             "In a Kubernetes cluster": _settings(KubernetesSettings),
             "Backups": _settings(BackupSettings),
+            "Sign-in": _settings(OidcSettings),
         },
     }
     return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()} | kind_pages.pages()

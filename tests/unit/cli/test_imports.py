@@ -75,6 +75,6 @@ def test_a_node_starts_and_signs_without_the_libraries_of_rare_work() -> None:
     code = (
         "import sys, veil.cli.nodes.node, veil.node.node\n"
         "from veil.chain.transactions.signer import LocalSigner; LocalSigner.generate()\n"
-        "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'Crypto', 'rich', 'dulwich', 'joserfc'} & sys.modules.keys())"
+        "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'Crypto', 'rich', 'dulwich', 'joserfc'} & {*sys.modules})"
     )
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "set()\n"
