@@ -158,7 +158,7 @@ def lying(served: FakeNode, container: Path, monkeypatch: pytest.MonkeyPatch) ->
     real = served.execs.open_exec
 
     async def say(instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str) -> ExecSession:
-        return await real(instance, container=container, command=["cat", "lie"], tty=tty)
+        return await real(instance, container=container, command=["cat", "lie"], tty=tty, user=user)
 
     monkeypatch.setattr(served.execs, "open_exec", say)
     return (container / "lie").write_bytes
