@@ -25,7 +25,7 @@ TOKEN_DAYS_MAX = 3650
 TOKENS_PER_CREATOR_MAX = 256
 
 SESSIONS_PER_PERSON_MAX = 16
-"""One more ends the person's oldest."""
+"""One more ends the one that would expire first, so a closed browser's goes before a kubeconfig's."""
 
 SESSIONS_MAX = 2048
 
@@ -122,7 +122,7 @@ class IssuedTokens:
             sessions = [one for one in self.valid() if one.session]
             own = [one for one in sessions if one.user.name == user.name]
             if len(own) >= SESSIONS_PER_PERSON_MAX:
-                await self._remove(own[0])
+                await self._remove(min(own, key=lambda one: one.expires_s))
             elif len(sessions) >= SESSIONS_MAX:
                 raise LimitExceeded(f"this node has SESSIONS_MAX={SESSIONS_MAX} sessions", hint="sign in at another node")
             return await self._issue(self._name("session"), user, user.name, lasts_s, session)

@@ -52,8 +52,9 @@ async def test_one_user_cannot_use_up_the_room_of_others(tmp_path: Path, monkeyp
     for name, limit in (("TOKENS_PER_CREATOR_MAX", 1), ("SESSIONS_PER_PERSON_MAX", 2), ("SESSIONS_MAX", 3)):
         monkeypatch.setattr(tokens, name, limit)
     issued = opened(tmp_path)
-    made = [(await issued.for_person(ApiUser(name), SESSION, 60))[1] for name in ("ada", "bob", "ada", "ada")]
-    assert issued.valid() == made[1:]
+    sessions = ("ada", 90), ("bob", 30), ("ada", 60), ("ada", 60)
+    made = [(await issued.for_person(ApiUser(name), SESSION, lasts_s))[1] for name, lasts_s in sessions]
+    assert issued.valid() == [*made[:2], made[3]]
     with pytest.raises(LimitExceeded, match="SESSIONS_MAX"):
         await issued.for_person(ApiUser("eve"), SESSION, 60)
     for creator in ("ada", "bob"):
