@@ -18,7 +18,7 @@ def auth() -> None:
     """Show who you are, and what you may do."""
 
 
-@auth.command()
+@auth.command(short_help="show your name, groups and organisation")
 @click.pass_obj
 def whoami(connection: NodeConnection) -> None:
     """Show your name, your groups and the node's organisation."""
@@ -30,6 +30,7 @@ def whoami(connection: NodeConnection) -> None:
 # Many arguments: click passes one for each option.
 @auth.command(
     "can-i",
+    short_help="ask whether you may do something",
     epilog=examples(
         {
             "ask about one action": "veil auth can-i delete workload/hello -n shop",
