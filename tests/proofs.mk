@@ -40,6 +40,9 @@ test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: w
 test-interop: setup .setup/interop ## js-libp2p joins, pings and asks, both ways; Hardhat's node is a chain (350 MB from npm)
 	@$(PYTEST) tests/interop
 
+test-keycloak: setup .setup/keycloak ## sign-in with Keycloak: browser, device code, an outage, a new key, a disabled person (a few minutes; Java and Maven)
+	@$(PYTEST) tests/oidc/test_keycloak.py
+
 test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
@@ -53,6 +56,9 @@ test-founding: setup $(GETH) $(COMETBFT) ## by the manual's page alone: three or
 test-growing: setup $(GETH) $(COMETBFT) ## two founders, one of them under systemd, grow to four, and place with the keys of each size (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/organisations/debian.txt
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_growing.py
+
+test-console: setup .setup/browser ## each action of the console, in Chromium, on a real cluster's containers and data (five minutes; root)
+	@$(PYTEST) tests/browser/test_real_cluster.py
 
 test-nat: setup ## three organisations that others cannot simply dial: a router, a firewall, IPv6 alone (a minute; root)
 	@$(PYTEST) tests/organisations/test_behind_nat.py

@@ -266,11 +266,21 @@ def one_of(*words: str) -> Callable[[str], str]:
     return parse
 
 
+def some_of(*words: str) -> Callable[[str], tuple[str, ...]]:
+    return lambda text: tuple(map(one_of(*words), texts(text)))
+
+
 def url(text: str) -> str:
     """One alone."""
     if len(found := urls(text)) != 1:
         raise ValueError("must be one address")
     return found[0]
+
+
+def issuer(text: str) -> str:
+    if not re.fullmatch(r"https://[^\s/?#@]+[^\s?#@]*", text):
+        raise ValueError("must be an address that begins with https://, without a query")
+    return text
 
 
 def urls(text: str) -> tuple[str, ...]:

@@ -37,6 +37,7 @@ class Content(StrEnum):
     COMMANDS = "commands in containers and connections to all of their ports"
     TRANSCRIPTS = "transcripts of rounds"
     NODE = "free capacity, metrics and troubles of a node"
+    ROLES = "roles and bindings, which only the nodes of one organisation share"
 
 
 class Extent(StrEnum):
@@ -63,6 +64,7 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.COMMANDS: _for(Party.HOME, own=(Party.WINNER,)),
     Content.TRANSCRIPTS: _for(Party.COMMITTEE, own=(Party.COORDINATOR,)),
     Content.NODE: _for(),
+    Content.ROLES: _for(),
 }
 """Of a node itself its operator reads everything, and of NODE nobody else anything."""
 
@@ -108,6 +110,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "renewals/2": TAKEN,
     "round/1": TAKEN,
     "round/2": TAKEN,
+    # within an organisation
+    "roles/1": (Content.ROLES,),
     # about a namespace
     "audit/1": (Content.PLACES, Content.TRANSCRIPTS),
     "autoscalers/1": (Content.SEALED,),
@@ -143,6 +147,12 @@ ROUTES: Mapping[str, Content] = {
     "/openapi/v2": Content.PUBLISHED,
     "/openapi/v3": Content.PUBLISHED,
     "/openapi/v3/{path}": Content.PUBLISHED,
+    "/sign-in": Content.PUBLISHED,
+    "/sign-in/browser": Content.PUBLISHED,
+    "/sign-in/device": Content.PUBLISHED,
+    "/sign-in/session": Content.NODE,
+    "/tokens": Content.NODE,
+    "/tokens/{name}": Content.NODE,
     "/apis/authentication.k8s.io/v1/selfsubjectreviews": Content.PUBLISHED,
     "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews": Content.PUBLISHED,
     "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews": Content.PUBLISHED,
@@ -151,7 +161,11 @@ ROUTES: Mapping[str, Content] = {
     "/apis/metrics.k8s.io/v1beta1/namespaces/{namespace}/pods/{name}": Content.LOGS,
     "/apis/veil.dev/v1alpha1/clusterpolicies/cluster/draft": Content.PUBLISHED,
     "/apis/veil.dev/v1alpha1/clusterpolicies/cluster/scheduled": Content.PUBLISHED,
+    "/apis/veil.dev/v1alpha1/datasets": Content.NODE,
+    "/apis/veil.dev/v1alpha1/datasets/{name}/approval": Content.NODE,
     "/apis/veil.dev/v1alpha1/fits": Content.PLACES,
+    "/apis/veil.dev/v1alpha1/invitations/{name}/approval": Content.NODE,
+    "/apis/veil.dev/v1alpha1/overview": Content.PUBLISHED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/copies": Content.SEALED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/restore": Content.SECRETS,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/undelete": Content.SECRETS,
@@ -161,8 +175,8 @@ ROUTES: Mapping[str, Content] = {
 
 KINDS: Mapping[str, Content] = {
     "ClusterPolicy": Content.PUBLISHED,
-    "ClusterRole": Content.NODE,
-    "ClusterRoleBinding": Content.NODE,
+    "ClusterRole": Content.ROLES,
+    "ClusterRoleBinding": Content.ROLES,
     "ConfigMap": Content.SECRETS,
     "CronJob": Content.SEALED,
     "GitSource": Content.SEALED,
@@ -177,8 +191,8 @@ KINDS: Mapping[str, Content] = {
     "Placement": Content.PUBLISHED,
     "PodDisruptionBudget": Content.SEALED,
     "Revision": Content.SEALED,
-    "Role": Content.SEALED,
-    "RoleBinding": Content.SEALED,
+    "Role": Content.ROLES,
+    "RoleBinding": Content.ROLES,
     "Secret": Content.SECRETS,
     "Service": Content.SEALED,
     "ServiceAccount": Content.SEALED,

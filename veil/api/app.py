@@ -3,22 +3,27 @@
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from veil.api.access.authentication import as_oneself
+from veil.api.access.guard import Guard
+from veil.api.access.guests import Guest
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.fits import FitRoutes
 from veil.api.routes.objects import ObjectRoutes
+from veil.api.routes.overview import OverviewRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
 from veil.api.routes.reports import ReportRoutes
 from veil.api.routes.requests import API_BODY_MAX_BYTES
+from veil.api.routes.sign_in import SignInRoutes
+from veil.api.routes.tokens import TokenRoutes
 
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     """Returns a fresh application with all routes. ``middlewares`` run inside the one that renders errors."""
+    guard = Guard(backend.caller, backend.sources.authorizer, backend.sources.store, backend.closing)
     app = web.Application(
-        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, as_oneself, with_remarks]
+        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, guard.guard, with_remarks]
     )
     for routes in (
         DocumentRoutes(backend),
@@ -26,7 +31,12 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         FitRoutes(backend),
         BackupRoutes(backend),
         ClaimRoutes(backend),
+        OverviewRoutes(backend),
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)
+    sign_ins, caller = backend.sources.sign_ins, backend.caller
+    if sign_ins is not None and not caller.controllers and not isinstance(caller, Guest):
+        SignInRoutes(sign_ins).add_to(app.router)
+        TokenRoutes(backend, sign_ins.tokens).add_to(app.router)
     return app

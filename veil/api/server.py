@@ -20,6 +20,7 @@ from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
 from veil.api.access.guests import Guest, looking_only
+from veil.api.access.role_writes import RoleWrites
 from veil.api.app import application
 from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.metrics.loop_lag import measure_lag
@@ -45,7 +46,10 @@ class ApiServer:
         self._sources = sources
         self._access_log = access_log
         self._restarts = PodRestarts(sources.store, sources.execs, sources.clock)
-        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random)
+        roles = RoleWrites(
+            store=sources.store, clock=sources.clock, random=sources.random, book=sources.role_book, authorizer=sources.authorizer
+        )
+        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random, roles)
         self._closing = watches.Signal()
         self._controllers: list[Backend] = []
         self._runners: list[web.AppRunner] = []
@@ -57,7 +61,8 @@ class ApiServer:
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
         caller = Caller(name="users")
-        app, at = application(self._backend(caller), *self._noted(caller), authentication.bearer(token)), WebPort(context)
+        bearer = authentication.bearer(token, self._sources.authenticators)
+        app, at = application(self._backend(caller), *self._noted(caller), bearer), WebPort(context)
         at.watch(app)
         runner = await self._run(app)
         self._ports.append(at)
@@ -69,7 +74,8 @@ class ApiServer:
     async def listen_unix(self, path: Path) -> None:
         """Listens for this machine, and lets in every process that may open the socket (mode 0600)."""
         caller = Caller(name="local")
-        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True))
+        narrowing = authentication.narrowing(self._sources.authenticators)
+        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), narrowing)
 
     async def listen_controllers(self, path: Path, visible: Callable[[Obj], bool]) -> None:
         """Listens for this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""

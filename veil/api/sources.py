@@ -3,13 +3,18 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from veil.access.authorizer import Authorizer
+from veil.access.role_book import RoleBook
+from veil.access.users import Authenticator
 from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
+from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
+from veil.signin.sign_ins import SignIns
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random, SystemClock, SystemRandom
 
@@ -31,6 +36,15 @@ class ApiSources:
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
     backups: BackupSource | None = None
+    overview: OverviewSource | None = None
+    datasets: DatasetSource | None = None
+    sign_ins: SignIns | None = None
+    authenticators: Sequence[Authenticator] = ()
+    """The TLS listener asks them in turn about each token that is not the node's own."""
+    authorizer: Authorizer = field(default_factory=Authorizer)
+    role_book: Callable[[], RoleBook | None] = lambda: None
+    organisation: Callable[[], str] = str
+    """Returns the name of the node's organisation."""
     lacks: Callable[[], Sequence[str]] = tuple
     """Returns what the node needs to do its work and does not have, one line each."""
     pids: Callable[[], Mapping[str, int]] = dict

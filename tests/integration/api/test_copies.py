@@ -68,7 +68,7 @@ def container(served: FakeNode, tmp_path: Path) -> Path:
     root = tmp_path / "container"
     root.mkdir()
 
-    async def open_exec(instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
+    async def open_exec(instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str) -> ExecSession:
         pipe = asyncio.subprocess.PIPE
         try:
             return Running(await asyncio.create_subprocess_exec(*command, cwd=root, stdin=pipe, stdout=pipe, stderr=pipe))
@@ -157,8 +157,8 @@ def lying(served: FakeNode, container: Path, monkeypatch: pytest.MonkeyPatch) ->
     """Sets what the container's tar says: it may be a program that lies."""
     real = served.execs.open_exec
 
-    async def say(instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
-        return await real(instance, container=container, command=["cat", "lie"], tty=tty)
+    async def say(instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str) -> ExecSession:
+        return await real(instance, container=container, command=["cat", "lie"], tty=tty, user=user)
 
     monkeypatch.setattr(served.execs, "open_exec", say)
     return (container / "lie").write_bytes

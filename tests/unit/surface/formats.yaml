@@ -45,6 +45,8 @@ files:
   - { name: renewal/, since: "0.8.0" }
   # standing, NUMBER.consent and NUMBER.accepted, as messages (veil/node/epochs/consent_files.py), and the empty file begun
   - { name: consents/, since: "0.8.0" }
+  # ORGANISATION/NAMESPACE.roles and ORGANISATION/_cluster.roles, as the message veil/role-scope.1
+  - { name: roles/, since: "0.8.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
   # secp256k1: 64 hexadecimal digits
@@ -61,6 +63,10 @@ files:
   - { name: pads/, since: "8958412" }
   # the bearer token, and certificates in PEM
   - { name: "api/token, api/*.crt, api/*.key", since: "15b1cb5" }
+  # JSON with the tag veil.token/1: one file for each session and each program's token
+  - { name: api/tokens/, version: 1, since: "0.8.0" }
+  # JSON with the tag veil.provider/1: the OpenID provider's addresses and keys; what cannot be read is fetched again
+  - { name: api/provider.json, version: 1, since: "0.8.0" }
   # an emptyDir and the files of config and secret, by instance
   - { name: volumes/, since: "8b5b72a" }
   # addresses and published ports of instances
@@ -242,6 +248,11 @@ messages:
     veil/sources-question.1: "eca9ab2"
     veil/source-status.1: "eca9ab2"
     veil/sources-answer.1: "eca9ab2"
+    veil/for-user.1: "0.8.0"
+    veil/role-record.1: "0.8.0"
+    veil/role-scope.1: "0.8.0"
+    veil/roles-question.1: "0.8.0"
+    veil/roles-answer.1: "0.8.0"
     veil/autoscalers-question.1: "0.6.0"
     veil/autoscaler-status.1: "0.6.0"
     veil/autoscalers-answer.1: "0.6.0"

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.invitations.capability import InvitationsCapability
+from veil.node.overview.capability import OverviewCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import make_cluster_state
@@ -19,18 +20,23 @@ from veil.node.parts.traffic import make_traffic
 from veil.node.parts.upkeep import make_upkeep
 from veil.node.pools.capability import PoolsCapability
 from veil.node.renewal.capability import RenewalCapability
+from veil.node.roles.capability import RolesCapability
 from veil.node.scaling.capability import AutoscalingCapability
+from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
+    RolesCapability,
     GitOpsCapability,
     BackupCapability,
     AutoscalingCapability,
     SitesCapability,
+    SignInCapability,
     PoolsCapability,
     RenewalCapability,
     InvitationsCapability,
+    OverviewCapability,
 )
 
 
