@@ -205,8 +205,8 @@ async def respond(request: web.Request, watch: Watch, closing: asyncio.Event, re
         return await _respond_by_socket(request, lines)
     response = web.StreamResponse(headers={"Content-Type": "application/json"})
     response.enable_chunked_encoding()
-    await response.prepare(request)
     try:
+        await response.prepare(request)
         async for line in lines:
             await response.write(line)
     except ConnectionError:
