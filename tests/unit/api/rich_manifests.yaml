@@ -170,6 +170,13 @@
     rules:
       - host: shop.example.org
         http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: web, port: {name: http}}}}]}
+- apiVersion: gateway.networking.k8s.io/v1
+  kind: HTTPRoute
+  metadata: {name: web}
+  spec:
+    parentRefs: [{name: public, sectionName: https, port: 443}]
+    hostnames: [shop.example.org]
+    rules: [{matches: [{path: {type: Exact, value: /cart}}], backendRefs: [{name: web, port: 80}]}]
 - apiVersion: networking.k8s.io/v1
   kind: NetworkPolicy
   metadata: {name: web}

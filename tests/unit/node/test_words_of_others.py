@@ -83,6 +83,8 @@ FREE = {
         f"EnvelopeV4.{name}": RELEASED
         for name in ["kind", "labels", "name", "namespace", "node_selector", "policy", "region", "tolerations"]
     },
+    "ForUser.user": PEOPLE,
+    **dict.fromkeys(("RoleRecord.kind", "RoleRecord.name", "RoleScope.namespace"), f"{CHECKED}: veil.access.role_book"),
     "Exclusion.reason": PEOPLE,
     "ExecOpen.command": "what an owner runs in a container",
     "ExecOpen.container": COMPARED,

@@ -48,6 +48,7 @@ STATUSES = (
     InstanceStatus(phase="Running", ready=True, restarts=1, started_s=1_700_000_000, observed_s=1_700_000_005),
     InstanceStatus(phase="Failed", reason="Error", message="ended with 3", exit_code=3),
     InstanceStatus(phase="Pending", reason="NoCandidates"),
+    InstanceStatus(phase="Creating", reason="ImagePullBackOff", message="the registry does not answer"),
 )
 PLACEMENT = "3-7-0"
 COMMIT = "4f" * 20

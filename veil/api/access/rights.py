@@ -106,7 +106,7 @@ def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
     try:
         if subresource in SUBRESOURCES:
             check_asks(caller, subresource)
-        elif verb in checks:
+        elif verb in checks and not subresource:
             checks[verb](caller, kind)
         elif verb in ("update", "patch"):
             check_update(caller, kind, status=subresource == "status")

@@ -118,7 +118,7 @@ class PodStatus:
 
     def _container(self, container: Obj, *, is_init: bool) -> Obj:
         report, is_step = self._report(container), is_init and not is_sidecar(container)
-        count: int = report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts", 0))
+        count = int(report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts")) or 0)
         state, last = report.get("state") or self._implied(is_init=is_init, is_step=is_step), report.get("lastState", {})
         if is_step and self._is_initialised and "terminated" not in state:
             state = self._implied(is_init=True, is_step=True)

@@ -53,8 +53,8 @@ def _has_type(value: Any, kinds: str | list[str], part: Schema) -> bool:
 
 
 def _is_one_of(value: Any, wanted: list[Any]) -> bool:
-    """Python takes true for 1, and JSON does not; numbers have no list of their own in our schemas."""
-    return type(value) in (str, bool) and any(type(one) is type(value) and one == value for one in wanted)
+    """Python takes true for 1, and JSON does not."""
+    return type(value) in (str, bool, int) and any(type(one) is type(value) and one == value for one in wanted)
 
 
 def _is_plainly_unique(items: list[Any]) -> bool:

@@ -63,7 +63,8 @@ def test_every_field_is_decoded(name: str) -> None:
 
 def test_every_kind_that_can_be_created_has_an_example() -> None:
     made = [kind.resource for kind in KINDS if rights.allowed(Caller(name="users"), kind, "create", "")]
-    names = {f"{one.api_version} {one.kind}" for one in made if not one.api_version.startswith("veil.dev/")}
+    custom = ("veil.dev/", "gateway.networking.k8s.io/")  # clients send these as JSON
+    names = {f"{one.api_version} {one.kind}" for one in made if not one.api_version.startswith(custom)}
     assert len(names) > 10
     assert not names - EXAMPLES.keys(), "add them in packaging/protobuf/main.go"
 

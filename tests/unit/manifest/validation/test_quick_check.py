@@ -112,4 +112,4 @@ def test_a_keyword_that_it_does_not_know_is_no_yes() -> None:
 
 def test_what_only_jsonschema_can_say_is_left_to_it() -> None:
     assert not conforms([{}, []], {"uniqueItems": True})
-    assert not conforms(1, {"enum": [1]})
+    assert not conforms(1.0, {"enum": [1]})
