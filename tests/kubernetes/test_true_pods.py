@@ -27,11 +27,17 @@ def runs(script: str, name: str = "main", **more: object) -> Obj:
 
 
 STAYS = runs("sleep 3000")
-ONCE = runs("test -e /kept/seen && sleep 3000; touch /kept/seen; exit 4", volumeMounts=[{"name": "kept", "mountPath": "/kept"}])
+ONCE = runs(
+    "test -e /kept/seen && sleep 3000; echo first | tee /kept/seen /dev/termination-log; exit 4",
+    volumeMounts=[{"name": "kept", "mountPath": "/kept"}],
+)
 STORIES: dict[str, tuple[Obj, str]] = {
     "serves": ({"containers": [STAYS], "initContainers": [runs("true", "first")]}, "Running"),
     "succeeds": ({"containers": [runs("sleep 2")]}, "Succeeded"),
-    "fails": ({"containers": [runs("sleep 2; exit 3")]}, "Failed"),
+    "fails": (
+        {"containers": [runs("sleep 2; echo no input >/dev/termination-log; exit 3", securityContext={"runAsUser": 7})]},
+        "Failed",
+    ),
     "pair": ({"containers": [STAYS, runs("true", "task")]}, "Running"),
     "unready": ({"containers": [STAYS | {"readinessProbe": {"tcpSocket": {"port": 1}}}, STAYS | {"name": "side"}]}, "Running"),
     "restarts": ({"containers": [ONCE], "restartPolicy": "Always", "volumes": [{"name": "kept", "emptyDir": {}}]}, "Running"),
@@ -96,7 +102,13 @@ def of_container(status: Obj) -> Obj:
         for when in ("state", "lastState")
         for name, state in status[when].items()
     }
-    return states | {name: status[name] for name in ("ready", "started", "restartCount")} | {"id": "containerID" in status}
+    said = [status[when].get("terminated", {}).get("message") for when in ("state", "lastState")]
+    return (
+        states
+        | {"said": said}
+        | {name: status[name] for name in ("ready", "started", "restartCount")}
+        | {"id": "containerID" in status}
+    )
 
 
 def test_a_watch_reports_the_same_of_each_pod(cluster: Kubernetes, veil: Kubectl, tmp_path: Path) -> None:

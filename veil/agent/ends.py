@@ -1,4 +1,4 @@
-"""Says how containers have ended. The journal keeps that, because a runtime forgets it at a restart and at a reboot. Pure."""
+"""Says how containers have ended. The journal keeps that, because a runtime forgets it at a restart and at a reboot."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -6,12 +6,20 @@ from ipaddress import IPv4Address
 
 from veil.agent.backoff import History
 from veil.agent.decisions import Observation, final, is_running
+from veil.agent.logs import last_words
+from veil.agent.logs.files import previous_of
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.agent.status import COMPLETED, ERROR, OUT_OF_MEMORY
 from veil.runtime.ports import Container, ContainerState
 from veil.store.journal.restarts import NO_END, RunEnd
-from veil.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
+from veil.wire.peers.containers import (
+    LAST_WORDS_MAX_BYTES,
+    OOM_KILLED,
+    REPLICA_LAST_WORDS_MAX_BYTES,
+    ContainerEnd,
+    ContainerReport,
+)
 
 UNSEEN, UNSEEN_CODE = "Unknown", 255
 """Kubernetes shows this reason and this exit code for an end that no process saw."""
@@ -60,7 +68,7 @@ def container_reports(
             restarts=max(0, history.count),
             started_s=int(container.started_s) if container is not None and is_running(container) else 0,
             is_over=final(plan, planned, container, history, health),
-            last_end=_reported(history.end) if history.end.reason else None,
+            last_end=_reported(history.end, _last_words(plan, planned, history)) if history.end.reason else None,
             has_started=health.started,
             is_ready=health.ready,
             address=int(IPv4Address(address or 0)),
@@ -69,5 +77,14 @@ def container_reports(
     return tuple(map(report, plan.everything))
 
 
-def _reported(end: RunEnd) -> ContainerEnd:
-    return ContainerEnd(reason=end.reason, exit_code=end.exit_code, started_s=int(end.started_s), finished_s=int(end.finished_s))
+def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes:
+    if (path := planned.spec.last_words) is None:
+        return b""
+    share = min(LAST_WORDS_MAX_BYTES, REPLICA_LAST_WORDS_MAX_BYTES // len(plan.everything))
+    return last_words.read(path if history.has_ended else previous_of(path), share)
+
+
+def _reported(end: RunEnd, words: bytes) -> ContainerEnd:
+    return ContainerEnd(
+        reason=end.reason, exit_code=end.exit_code, started_s=int(end.started_s), finished_s=int(end.finished_s), last_words=words
+    )

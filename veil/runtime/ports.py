@@ -49,6 +49,8 @@ class PortMapping:
     protocol: Literal["tcp", "udp"] = "tcp"
 
 
+TERMINATION_LOG = "/dev/termination-log"
+
 BRIDGE = "bridge"
 """A network that the runtime itself has."""
 
@@ -97,6 +99,14 @@ class ContainerSpec:
     """Regular files that the driver appends to (O_APPEND), created if missing."""
     labels: Mapping[str, str] = field(default_factory=dict)
     """The runtime stores these and returns them in its list: that is how containers are adopted after a restart."""
+    last_words: Path | None = None
+    """A file that it can write as /dev/termination-log, where the driver has mounts."""
+
+    @property
+    def all_mounts(self) -> Sequence[Mount]:
+        if self.last_words is None or any(one.destination in ("/dev", TERMINATION_LOG) for one in self.mounts):
+            return self.mounts
+        return (*self.mounts, Mount(source=self.last_words, destination=TERMINATION_LOG))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,11 +1,13 @@
 """The agent remembers how each container has ended."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from tests.unit.agent.host import Host
 from veil.agent.status import OUT_OF_MEMORY
+from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
 
 pytestmark = pytest.mark.looptime
 
@@ -48,3 +50,19 @@ async def test_what_has_ended_for_good_stays_so_over_a_power_cut(host: Host, pol
     host.want(wanted)
     await host.until(lambda: host.status().reason == reason, 30)
     assert (host.status().exit_code, host.count("start")) == (code, 1)
+
+
+async def test_the_end_of_a_termination_message_stays_with_its_run(host: Host, tmp_path: Path) -> None:
+    def words() -> list[bytes]:
+        return [one.last_end.last_words for one in host.agent.containers(host.key()) if one.last_end]
+
+    host.want(host.instance())
+    await host.until(lambda: bool(host.running()), 30)
+    (file,) = tmp_path.rglob("termination.log")
+    file.write_bytes(b"cut off" + b"x" * LAST_WORDS_MAX_BYTES)
+    host.machine.finish(host.id(), 1)
+    await host.until(lambda: ends(host) == [(1, "Error")], 60)
+    assert (words(), file.read_bytes()) == ([b"x" * LAST_WORDS_MAX_BYTES], b"")
+    host.machine.finish(host.id(), 1)
+    await host.until(lambda: ends(host) == [(2, "Error")], 60)
+    assert words() == [b""]

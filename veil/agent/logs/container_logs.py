@@ -15,6 +15,7 @@ from collections.abc import AsyncGenerator, Callable
 from pathlib import Path
 from threading import Lock
 
+from veil.agent.logs import last_words
 from veil.agent.logs.files import LOG_FILES_MAX, previous_of, rotated
 from veil.agent.logs.index import LogIndex, index_path
 from veil.agent.logs.reader import LogReader
@@ -59,11 +60,13 @@ class Logs:
     def prepare(self, instance: str, container: str) -> None:
         """Make the directory that the runtime will write to."""
         self.paths.stream(instance, container, STREAMS[0]).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+        last_words.prepare(self.paths.last_words(instance, container))
         for stream in STREAMS:
             self._know(self.paths.stream(instance, container, stream))
 
     def put_aside(self, instance: str, container: str) -> None:
         """Makes a container's output what ``previous`` reads, before it is started again. A follower reads it to its end."""
+        last_words.put_aside(self.paths.last_words(instance, container))
         for path in (self.paths.stream(instance, container, stream) for stream in STREAMS):
             with self._lock(path):
                 index = self._know(path)

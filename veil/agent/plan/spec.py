@@ -147,6 +147,9 @@ class LogPaths:
     def stream(self, instance: str, container: str, stream: str) -> Path:
         return self.container(instance, container) / f"{stream}.log"
 
+    def last_words(self, instance: str, container: str) -> Path:
+        return self.stream(instance, container, "termination")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surroundings:
@@ -354,6 +357,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         mounts=(*shared.network_mounts, *mounts_of(container, shared.volumes)),
         stdout=log_paths.stream(desired.key.text, name, "stdout"),
         stderr=log_paths.stream(desired.key.text, name, "stderr"),
+        last_words=None if datasets_of(desired.spec) else log_paths.last_words(desired.key.text, name),
         labels=container_labels(desired.key, name, node=node, grace_s=shared.grace_s, spec_digest=digest, sidecar=sidecar),
     )
     return Planned(

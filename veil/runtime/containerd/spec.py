@@ -86,7 +86,7 @@ def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgro
             *((_RUN,) if spec.read_only_root else ()),
             *(_NAME_FILES if host else ()),
             *_image_volumes(image, spec, user.uid, user.gid),
-            *map(_bind, spec.mounts),
+            *map(_bind, spec.all_mounts),
         ],
         "linux": {
             "cgroupsPath": cgroup,

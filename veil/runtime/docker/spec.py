@@ -76,7 +76,7 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict
             "Mounts": [
                 {"Type": "bind", "Source": str(one.source), "Target": one.destination, "ReadOnly": one.read_only}
                 | ({"BindOptions": {"Propagation": "rslave"}} if one.follows else {})
-                for one in spec.mounts
+                for one in spec.all_mounts
             ],
             "Devices": [
                 {"PathOnHost": str(path), "PathInContainer": str(path), "CgroupPermissions": "rwm"} for path in spec.devices

@@ -18,6 +18,10 @@ REPLICAS_MAX = 128
 CONTAINERS_MAX = 32
 """A template has no more containers."""
 
+LAST_WORDS_MAX_BYTES = 4096
+REPLICA_LAST_WORDS_MAX_BYTES = 3 * LAST_WORDS_MAX_BYTES
+"""How much is shown of a container's termination message, and of those of one replica together, as in Kubernetes."""
+
 OOM_KILLED = "OOMKilled"
 
 _Moment = Annotated[int, Meta(ge=0, lt=2**36)]
@@ -34,6 +38,8 @@ class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
     exit_code: Annotated[int, Meta(ge=-(2**31), lt=2**31)]
     started_s: _Moment
     finished_s: _Moment
+    last_words: Annotated[bytes, Meta(max_length=LAST_WORDS_MAX_BYTES)] = b""
+    """Its termination message."""
 
 
 class ContainerReport(Message, frozen=True, tag="veil/container-report.1"):

@@ -300,7 +300,7 @@ def test_a_writer_goes_on_through_rotations_and_five_files_are_kept(logs: Logs) 
         rotate(path, NOW)
     os.write(descriptor, b"8\n")
     os.close(descriptor)
-    kept = {file.name: file.read_bytes() for file in path.parent.iterdir() if file.suffix != ".times"}
+    kept = {file.name: file.read_bytes() for file in path.parent.glob("std*") if file.suffix != ".times"}
     expected = {"stdout.log": b"8\n"} | {f"stdout.log.{number}": b"%d\n" % (8 - number) for number in range(1, LOG_FILES_MAX)}
     assert kept == expected
 

@@ -14,7 +14,14 @@ from veil.node.peers.containers import CONTAINERS, MeshContainers
 from veil.node.peers.words import ASKED_AGAIN_S, WORDS_S
 from veil.types import Obj
 from veil.wire.codec import decode, encode
-from veil.wire.peers.containers import REPLICAS_MAX, ContainerEnd, ContainerReport, ContainersAnswer, ContainersQuestion
+from veil.wire.peers.containers import (
+    REPLICA_LAST_WORDS_MAX_BYTES,
+    REPLICAS_MAX,
+    ContainerEnd,
+    ContainerReport,
+    ContainersAnswer,
+    ContainersQuestion,
+)
 from veil.wire.placement.rounds import InstanceStatus
 
 
@@ -108,7 +115,8 @@ async def test_a_node_that_may_not_read_logs_gets_nothing(scene: Scene) -> None:
 
 
 def test_the_largest_answer_fits_into_a_message() -> None:
+    end = replace(END, last_words=bytes(REPLICA_LAST_WORDS_MAX_BYTES // rules.CONTAINERS_MAX))
     answer = ContainersAnswer(
-        replicas=((replace(GREEDY, name="n" * 63, address=2**32 - 1),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX
+        replicas=((replace(GREEDY, name="n" * 63, last_end=end, address=2**32 - 1),) * rules.CONTAINERS_MAX,) * REPLICAS_MAX
     )
     assert decode(encode(answer), ContainersAnswer) == answer

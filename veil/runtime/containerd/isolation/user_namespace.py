@@ -22,7 +22,7 @@ from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.spec import User
 from veil.runtime.machine.mounts import bind, mount, unmount
 from veil.runtime.machine.userns import FIRST, IDS, owner_of
-from veil.runtime.ports import ContainerSpec
+from veil.runtime.ports import TERMINATION_LOG, ContainerSpec
 
 _ANNOTATION = "veil.dev/mounts"
 """This annotation holds the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network."""
@@ -74,7 +74,7 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
     mounts = []
     for one in plain["mounts"]:
         if one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
-            mounts.append({**one, "source": staged(one["source"], True)})
+            mounts.append({**one, "source": staged(one["source"], one["destination"] != TERMINATION_LOG)})
         else:
             mounts.append(one)
     for device in linux["devices"]:

@@ -1,0 +1,33 @@
+"""Keeps what a container writes to /dev/termination-log. The file lies beside its logs, and so counts as its disk."""
+
+import os
+from pathlib import Path
+
+from veil.agent.logs.files import previous_of
+from veil.durable import replace_file
+from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
+
+
+def prepare(path: Path) -> None:
+    """Makes the file, for whichever user the container has. Its directory keeps the machine's users out."""
+    path.touch()
+    path.chmod(0o666)
+
+
+def put_aside(path: Path) -> None:
+    """Keeps the last run's words, and empties the file. It stays the same file, because it may be mounted already."""
+    if words := read(path):
+        replace_file(previous_of(path), words)
+        os.truncate(path, 0)
+    else:
+        previous_of(path).unlink(missing_ok=True)
+
+
+def read(path: Path, at_most_bytes: int = LAST_WORDS_MAX_BYTES) -> bytes:
+    """Returns the end of the file; nothing if there is none."""
+    try:
+        with path.open("rb") as file:
+            file.seek(max(0, os.fstat(file.fileno()).st_size - at_most_bytes))
+            return file.read(at_most_bytes)
+    except FileNotFoundError:
+        return b""
