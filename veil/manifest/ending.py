@@ -7,6 +7,7 @@ and the next coordinator would have it done again.
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from veil.manifest.job_policies import forgives_nodes, rules_of
 from veil.types import Obj, rfc3339
 
 RECORD = "ended"
@@ -41,6 +42,13 @@ def is_to_end(spec: Obj) -> bool:
     Where this node cannot read the template, a Job's parallelism tells.
     """
     return ends(spec["template"]) if spec.get("template") else "parallelism" in spec
+
+
+def has_one_try(spec: Obj) -> bool:
+    """True for a single Pod that never restarts, and for a Job of such Pods that allows no second try, also after a lost node."""
+    template = spec.get("template") or {}
+    is_final = template.get("restartPolicy") == "Never" and not template.get("backoffLimit")
+    return "parallelism" in spec and is_final and not forgives_nodes(rules_of(template))
 
 
 def ended(workload: Obj) -> WorkOutcome | None:

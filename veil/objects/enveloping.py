@@ -72,7 +72,12 @@ class Enveloping:
         if node is None or not (self.extensible or claim.steering.origin):
             return claim
         sized = replace(claim, steering=replace(claim.steering, size=sealed_size(node, size_bytes)))
-        return sized if len(encode(replace(sized, labels={}, annex=bytes(32)))) <= ENVELOPE_MAX_BYTES else claim
+        return sized if _fits(sized) else claim
+
+    def _carries_once(self, envelope: Envelope) -> bool:
+        """Room is reserved for the record of the work's end, and ``once`` only borrows it."""
+        is_known = compatibility.SINGLE_RUNS.is_in(least_version_in(self._projection.policy()))
+        return is_known and (envelope.steering.ended is None or _fits(envelope))
 
     async def write(self, envelope: Envelope, before: Envelope | None) -> WrittenEnvelope:
         """Returns the bytes of ``envelope``, which follows ``before``. Raises InvalidInput, MeshUnavailable, Untrusted.
@@ -82,6 +87,8 @@ class Enveloping:
         """
         steering = envelope.steering
         extensible = self.extensible or steering.origin is not None
+        if steering.once and not self._carries_once(envelope):
+            steering = replace(steering, once=False)
         if extensible and any(steering.places):
             peers = [row.peer for row in self._projection.nodes() if row.proven]
             steering = replace(steering, places=tuple(_long(place, peers) for place in steering.places))
@@ -95,6 +102,10 @@ class Enveloping:
                 return written
         blank = annex or Annex(object_id=envelope.object_id)
         return write_envelope(envelope, replace(blank, salt=self._random.bytes(SALT_BYTES)), extensible=extensible)
+
+
+def _fits(envelope: Envelope) -> bool:
+    return len(encode(replace(envelope, labels={}, annex=bytes(32)))) <= ENVELOPE_MAX_BYTES
 
 
 def _long(place: str, peers: Sequence[PeerId]) -> str:

@@ -71,7 +71,7 @@ class Core:
         self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
         self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads, self.room.replica_ended)
         self.offers = WaitingOffers(local, self.candidate.on_offer)
-        self.holders = KnownHolders(local)
+        self.holders = KnownHolders(local, journal.single_runs)
         self.keys = KeyKeeper(local, self.holders)
         self.held_pads = HeldPads(local, pads)
         self.member = CommitteeMember(

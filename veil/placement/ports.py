@@ -4,7 +4,7 @@ The chain's projection and the journal are read and written in place (they are t
 leaves the process or takes time is an effect (:mod:`veil.placement.effects`).
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -175,6 +175,16 @@ class SignedLeafRecord(Protocol):
         ...
 
 
+class SingleRunRecord(Protocol):
+    """Records in the journal who holds the replicas that run at most once. Each write is durable once it returns."""
+
+    def all(self) -> list[bytes]: ...
+
+    def put(self, leaf: Digest, proof: bytes) -> None: ...
+
+    def remove(self, leaves: Iterable[Digest]) -> None: ...
+
+
 class BindingTable(Protocol):
     """Records in the journal what this node has promised or holds."""
 
@@ -216,6 +226,9 @@ class PlacementJournal(Protocol):
 
     @property
     def signed(self) -> SignedLeafRecord: ...
+
+    @property
+    def single_runs(self) -> SingleRunRecord: ...
 
     @property
     def bindings(self) -> BindingTable: ...

@@ -64,6 +64,7 @@ NOTICES = ReleaseFeature((0, 8, 0))  # a weaker limit waits
 OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circuits, and need no compiled code in an epoch
 ROLES = ReleaseFeature((0, 8, 0))  # nodes share their organisation's roles, and name the user of a session
 ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
+SINGLE_RUNS = ReleaseFeature((0, 8, 0))  # the committee remembers who held a replica that runs at most once
 SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
 TAKEOVERS = ReleaseFeature((0, 8, 0))
 TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs

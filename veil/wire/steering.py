@@ -46,6 +46,8 @@ class Steering(ExtensibleMessage, frozen=True):
     ttl_s: UInt | None = None
     ended: tuple[UInt, UInt, str, UInt] | None = None
     """The template generation, the replicas, the reason and the time of :class:`veil.manifest.ending.WorkOutcome`."""
+    once: bool = False
+    """True if a replica that may have begun gets no second node (:mod:`veil.placement.committee.single_runs`)."""
     by_claims: bool = False
     """True if each replica waits for its PersistentVolumeClaims, and mounts the directories that they name."""
     claims_end_with_workload: bool = field(default=False, name="ends_claims")

@@ -2,7 +2,7 @@
 
 from tests.doubles.lines import lines_counted
 from tests.unit.placement.lying.held import announce, bound_to
-from tests.unit.placement.simulator.doubles import MemoryJournal, MemoryPads, Reports, node_row
+from tests.unit.placement.simulator.doubles import MemoryJournal, MemoryPads, MemorySingleRuns, Reports, node_row
 from tests.unit.placement.simulator.table import Asked, Table
 from veil.placement.committee.allowance import payer_of
 from veil.placement.committee.holders import KnownHolders
@@ -77,7 +77,7 @@ def test_a_coordinators_tick_costs_the_same_beside_many_replicas_that_run_or_hav
 def test_a_member_judges_only_the_proofs_of_the_replicas_that_it_is_asked_about():
     def lines(count):
         table, peers = table_among(count)
-        holders, opened = KnownHolders(table.local(0)), table.opened(replicas=(0,))
+        holders, opened = KnownHolders(table.local(0), MemorySingleRuns()), table.opened(replicas=(0,))
         for number, peer in enumerate(peers):
             announce(holders, peer, bound_to(table, peer, number))
         assert holders.held_before(opened) == (0,)

@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 10, since: "0.8.0" }
+  - { name: journal.db, version: 11, since: "0.8.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step

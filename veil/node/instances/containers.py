@@ -7,14 +7,9 @@ from veil.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
 from veil.wire.placement.rounds import InstanceStatus
 
 
-def has_begun(status: InstanceStatus) -> bool:
-    """True if a container has started. Until then the Instance's status says enough of each."""
-    return status.phase != "Pending" or bool(status.restarts or status.exit_code)
-
-
 def still_true(containers: list[Obj], status: InstanceStatus) -> list[Obj]:
     """Returns what stays shown of the containers after a new status of their node, until that node has reported them again."""
-    if not has_begun(status) or status.restarts < sum(one["restartCount"] for one in containers):  # it has begun anew
+    if not status.has_begun or status.restarts < sum(one["restartCount"] for one in containers):  # it has begun anew
         return []
     if status.phase in ("Succeeded", "Failed"):
         containers = [{name: one[name] for name in one if name != "state" or "running" not in one[name]} for one in containers]
@@ -35,7 +30,10 @@ def container_status(report: ContainerReport) -> Obj:
 
 def _terminated(end: ContainerEnd) -> Obj:
     times = {"startedAt": end.started_s, "finishedAt": end.finished_s}
-    return {"reason": end.reason, "exitCode": end.exit_code} | {name: rfc3339(at_s) for name, at_s in times.items() if at_s}
+    said = {"message": end.last_words.decode(errors="replace")} if end.last_words else {}
+    return {"reason": end.reason, "exitCode": end.exit_code, **said} | {
+        name: rfc3339(at_s) for name, at_s in times.items() if at_s
+    }
 
 
 def memory_kills(status: Obj) -> set[tuple[str, str]]:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.pods import is_bare
-from veil.node.instances.containers import container_status, has_begun, still_true
+from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of
 from veil.placement.reasons import NODE_LOST
@@ -51,7 +51,7 @@ EARLY_MAX = 4096
 
 Said = tuple[InstanceStatus, AnyBound | None]
 
-LOST = "its node has not reported for a whole lease; if the node is gone, the replica is placed again"
+LOST = "its node has not reported for a whole lease; if the node is gone, a replica that may run twice is placed again"
 
 
 class InstanceReports:
@@ -190,7 +190,7 @@ class InstanceReports:
 
     def begun(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
         """Returns the replicas of which a container has started, and their nodes."""
-        return self._placed(has_begun)
+        return self._placed(lambda status: status.has_begun)
 
     def _placed(self, chosen: Callable[[InstanceStatus], bool]) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
         return {
@@ -204,7 +204,7 @@ class InstanceReports:
         """Shows what ``peer`` has reported of a replica's containers, unless that has moved or begun anew meanwhile."""
         status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
         live = self._find(*key)
-        if live is None or status is None or bound is None or bound.leaf.peer != peer or not has_begun(status):
+        if live is None or status is None or bound is None or bound.leaf.peer != peer or not status.has_begun:
             return
         before = live.get("status", {})
         with self._store.batch(hurried=False):

@@ -157,7 +157,7 @@ class KeyKeeper:
             return False
         if granted.leaf is None:
             return not self._holders.held_before(granted.opened)
-        return not self._holders.is_held_by_another(granted.opened, granted.leaf)
+        return not (self._holders.would_forget(granted.leaf) or self._holders.is_held_by_another(granted.opened, granted.leaf))
 
     def _give(self, wanted: Digest, content: bytes, granted: _Granted) -> Effects:
         parts = self.local.parts_of(granted.opened.epoch)

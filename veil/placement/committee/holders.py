@@ -1,16 +1,19 @@
 """A committee member knows first hand which node holds which replica, and gives its keys to no other node meanwhile.
 
 Holders say so themselves (:mod:`veil.placement.winner.announcements`). A holder counts until it lets go of the replica or falls
-silent. No leaf outranks another here, because any of a shard's coordinators can append one. Nothing is durable: a member that
-has just begun asks all nodes, and gives no key before they have answered or had the time to.
+silent. No leaf outranks another here, because any of a shard's coordinators can append one. A member that has just begun
+asks all nodes, and gives no key before they have answered or had the time to. Only the holders of replicas that run at most once
+are durable (:mod:`veil.placement.committee.single_runs`).
 """
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from veil.placement.committee.single_runs import SingleRuns
 from veil.placement.effects import Effects, ProbePeer
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
+from veil.placement.ports import SingleRunRecord
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.numbers import may_stay_above
 from veil.types import ObjectId, PeerId
@@ -28,13 +31,16 @@ class _Holder:
 
     proofs: dict[bytes, AnyBound] = field(default_factory=dict)
     heard_s: float = float("-inf")
+    unjudged: set[bytes] = field(default_factory=set)
+    """The proofs that may be of single runs, and that this node's view did not confirm yet."""
 
 
 class KnownHolders:
     """Answers announcements, and says which replicas of a round have a holder."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, record: SingleRunRecord) -> None:
         self.local = local
+        self._single_runs = SingleRuns(local, record)
         self._holders: dict[PeerId, _Holder] = {}
         self._of_workload: dict[bytes, dict[bytes, AnyBound]] = {}
         """The same proofs, by workload and name."""
@@ -56,12 +62,25 @@ class KnownHolders:
             if bound.leaf.peer == sender and len(holder.proofs) < HELD_MAX:
                 name = digest(bound)
                 holder.proofs[name] = self._of_workload.setdefault(bound.leaf.object_id, {})[name] = bound
+                holder.unjudged.add(name)
+        self._single_runs.free(sender, holding.freed)
+        self._record_single_runs(holder)
         agrees = digest_of(holder.proofs) == holding.digest
         if agrees:
             self._agreed.add(sender)
         return HoldingHeard(agrees=agrees)
 
+    def _record_single_runs(self, holder: _Holder) -> None:
+        holder.unjudged = {name for name in holder.unjudged if not self._single_runs.take(holder.proofs[name])}
+
+    def would_forget(self, won: Leaf) -> bool:
+        """True if the replica runs at most once, and this member's journal does not name its winner yet."""
+        if (holder := self._holders.get(PeerId(won.peer))) is not None:
+            self._record_single_runs(holder)
+        return self._single_runs.lacks(won)
+
     def _drop(self, holder: _Holder, name: bytes) -> None:
+        holder.unjudged.discard(name)
         if (bound := holder.proofs.pop(name, None)) is not None:
             proofs = self._of_workload[bound.leaf.object_id]
             del proofs[name]
@@ -71,6 +90,7 @@ class KnownHolders:
     def tick(self) -> Effects:
         """Begins to listen when this node joins a committee, and probes the nodes that it has not heard yet."""
         now, settings = self.local.now(), self.local.settings
+        self._single_runs.tick()
         if self.local.peer not in self.local.committee():
             self._listen_until_s, self._agreed = None, set()
             return []
@@ -104,11 +124,12 @@ class KnownHolders:
         """
         proofs = self._of_workload.get(opened.object_id, {}).values()
 
-        def held_by(bounds: Iterable[AnyBound]) -> set[int]:
+        def held_by(bounds: Iterable[AnyBound], holds: Callable[[Leaf], bool] = self._answers) -> set[int]:
             rivals = (bound for bound in bounds if bound.leaf.generation == opened.generation and counts(bound.leaf))
-            return {bound.leaf.replica for bound in rivals if self._answers(bound.leaf) and is_bound(self.local, bound)}
+            return {bound.leaf.replica for bound in rivals if holds(bound.leaf) and is_bound(self.local, bound)}
 
         held = held_by([bound for bound in proofs if bound.leaf.replica in replicas])
+        held |= held_by(self._single_runs.of(opened.object_id), lambda leaf: leaf.replica in replicas)
         free = [replica for replica in replicas if replica not in held]
         found = anchored(self.local.view, ObjectId(opened.object_id))
         if found is not None and len(proofs) + len(free) > found.envelope.replicas and may_stay_above(found):

@@ -8,7 +8,7 @@ from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.effects import Effects, Show
 from veil.placement.local import Local
 from veil.placement.reasons import IN_QUEUE
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import anchored, runs_once
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.wire.site_rules import SiteRule
@@ -52,6 +52,8 @@ _CONDITIONS = {
 }
 """How a round's end is told to people."""
 
+_RAN_ONCE = reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time"
+
 
 def condition_of(reason: str) -> str:
     """Returns the condition for a reason; all that users cannot tell apart comes down to a quorum that did not come about."""
@@ -87,6 +89,10 @@ class Conditions:
         """Returns the reason and the message that were shown last; empty for none."""
         return self._shown.get(key, ("", ""))
 
+    def has_failed(self, key: ReplicaKey) -> bool:
+        """True if the replica has lost its node, and gets no other."""
+        return self.of(key) == _RAN_ONCE
+
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a replica that does not wait any more."""
         self._shown.pop(key, None)
@@ -107,6 +113,12 @@ class Conditions:
         if lease is not None:
             lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason
             return []
+        if self.has_failed(key):
+            return []
+        if before == reason == reasons.HELD_ELSEWHERE and runs_once(self.local.view, key.object_id):
+            # Not at the first refusal: a holder that frees the replica may tell the committee a moment after this node.
+            reason, message = self._shown[key] = _RAN_ONCE
+            return [Show(key, InstanceStatus(phase="Failed", reason=reason, message=message, observed_s=self.local.wall_s()))]
         is_known = before == reason and (said == message or not (reason in _SITE_REASONS or IN_QUEUE in said + message))
         if is_known or (busy and before in _CONDITIONS.values()):
             return []

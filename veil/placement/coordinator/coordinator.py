@@ -352,6 +352,7 @@ class Coordinator:
         under_way = self._under_way()
         group = [entry for entry in group if self._is_unheld(entry.wanted.key) and entry.wanted.key not in under_way]
         group = [entry for entry in group if entry.wanted.replica < found.envelope.replicas]
+        group = [entry for entry in group if not self._conditions.has_failed(entry.wanted.key)]
         group = sorted(group, key=lambda entry: (not has_data(found, entry), entry.wanted.replica))
         group = [entry for entry in group if has_data(found, entry) == has_data(found, group[0])]
         group = [entry for entry in group if self._is_held(entry) == self._is_held(group[0])][:REPLICAS_PER_ROUND_MAX]

@@ -57,6 +57,12 @@ def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
     return Anchored(object_id, envelope, row.template_generation, row.owner, row.template_block, row.template_block_hash)
 
 
+def runs_once(view: ClusterView, object_id: ObjectId) -> bool:
+    """True if a replica of the workload that may have begun gets no second node."""
+    found = anchored(view, object_id)
+    return found is not None and found.envelope.steering.once
+
+
 def anchored_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnvelope | None:
     """Returns the demand that the chain holds of a workload in ``epoch``; None when there is none."""
     row = view.object(DEMAND, demand_id(object_id, epoch))

@@ -5,7 +5,7 @@ many members answer for the others to reach the threshold, the holder knows that
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from veil.placement.effects import AnnounceHolding, Effects
 from veil.placement.local import Local
@@ -14,6 +14,7 @@ from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey
 from veil.wire.codec import sha256
 from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard, digest_of
+from veil.wire.placement.rounds import Leaf
 
 NEVER_S = float("-inf")
 
@@ -30,6 +31,8 @@ class _Member:
     agreed_s: float = NEVER_S
     """When the newest announcement that it agreed to was sent."""
     has_probed: bool = False
+    freed: list[Leaf] = field(default_factory=list)
+    """The freed leaves that it has not confirmed yet."""
 
 
 class Announcements:
@@ -56,7 +59,7 @@ class Announcements:
         if member.has_probed or member.told not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
-        return (bool(proofs) or is_unsure) and now >= member.sent_s + settings.renew_s
+        return (bool(proofs or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
 
     def _announce(self, peer: PeerId, proofs: frozenset[bytes]) -> AnnounceHolding:
         member = self._members[peer]
@@ -66,9 +69,15 @@ class Announcements:
             added=tuple(bound_of(proof) for proof in sorted(proofs - before)),
             dropped=tuple(sha256(proof) for proof in sorted(before - proofs)),
             digest=digest_of(map(sha256, proofs)),
+            freed=tuple(member.freed),
         )
         member.told, member.sent_s, member.is_sure, member.has_probed = proofs, self.local.now(), False, False
         return AnnounceHolding(peer, holding, member.sent_s)
+
+    def free(self, leaf: Leaf) -> None:
+        """Tells all members, until they answer, that a replica which runs at most once may be placed again."""
+        for member in self._members.values():
+            member.freed, member.sent_s = [*member.freed, leaf][-HELD_MAX:], NEVER_S
 
     def on_probe(self, sender: PeerId) -> None:
         """Has a member that asks get the whole list at the next turn."""
@@ -80,6 +89,7 @@ class Announcements:
         member = self._members.get(announced.peer)
         if member is None:
             return
+        member.freed = [leaf for leaf in member.freed if leaf not in announced.holding.freed]
         if not heard.agrees:
             member.told = None
             return

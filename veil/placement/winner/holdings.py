@@ -26,7 +26,7 @@ from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import key_of, leaf_is_appended, leaf_of
 from veil.placement.log.tails import LogTails
 from veil.placement.ports import BindingTable, CapacityPort
-from veil.placement.rules.eligibility import anchored, anchored_in
+from veil.placement.rules.eligibility import anchored, anchored_in, runs_once
 from veil.placement.rules.groups import is_trial
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.announcements import Announcements
@@ -84,6 +84,8 @@ class _Progress:
     """Since when only the key of a confidential template is missing."""
     tenure: Tenure | None = None
     """How long this node may run it; None until it is bound."""
+    is_retired: bool = False
+    """True if it ends because its workload wants fewer replicas now, as a suspended Job does."""
 
 
 class Holdings:
@@ -125,6 +127,8 @@ class Holdings:
         self._capacity.restore(key, decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes))
         last, now = self._tails.of(shard_of(key.object_id)).sequence, self.local.now()
         self._progress[key] = _Progress(max(0, last - SEARCHED_AFTER_RESTART), seen_s=now, held=True, denied=True)
+        if binding.state != "reserved":
+            self._renewals.begun.add(key)
         if binding.state == "bound":
             news, not_before_s = self._tails.news(shard_of(key.object_id)), now + START_LEASES * self.local.settings.lease_s
             self._progress[key].tenure = Tenure(is_fenced(binding.template), news, alone_s=now, not_before_s=not_before_s)
@@ -361,8 +365,16 @@ class Holdings:
         self._fence(view_changed=view_changed)
         if view_changed:
             self._dismissals.follow(set(self._held))
+        effects += self._end_single_runs()
         effects += self.announcements.due(filter(self._is_kept, self._held.values()))
         return effects + self._renewals.due(self._held.values())
+
+    def _end_single_runs(self) -> Effects:
+        """A replica that runs at most once cannot be handed over. One that is to move may run to its end, and else ends now."""
+        moving = [key for key in self._renewals.moving if key in self._held and self._held[key].state == "bound"]
+        said = {key: self._renewals.status_of(key) for key in moving if runs_once(self.local.view, key.object_id)}
+        idle = [key for key, status in said.items() if status is not None and status.waits]
+        return [effect for key in sorted(idle) for effect in self._end(key, reasons.EVICTED)]
 
     def _fence(self, *, view_changed: bool) -> None:
         """Ends what another node may run by now, and lets go on what no other node can have taken over."""
@@ -509,6 +521,7 @@ class Holdings:
     def _end(self, key: ReplicaKey, reason: str) -> Effects:
         binding = self._held[key]
         log.info("a binding ends: %s", reason)
+        self._progress[key].is_retired |= reason in (reasons.RETIRED, reasons.SCALED_DOWN)
         if binding.state == "reserved":
             return self.release(key)
         if binding.state == "bound":
@@ -522,6 +535,9 @@ class Holdings:
 
     def _drop(self, key: ReplicaKey) -> None:
         self._table.remove(*key)
+        proof, may_run_again = self._held[key].bound, self._progress[key].is_retired or key not in self._renewals.begun
+        if proof and may_run_again and runs_once(self.local.view, key.object_id):
+            self.announcements.free(bound_of(proof).leaf)
         self._capacity.release(key)
         self._renewals.forget(key)
         self.at_once -= {key}

@@ -44,6 +44,8 @@ class RenewalSchedule:
 
     def __init__(self, local: Local) -> None:
         self.local = local
+        self.begun: set[ReplicaKey] = set()
+        """The replicas of which a container may have started."""
         self.moving: frozenset[ReplicaKey] = frozenset()
         """What this node runs and wants to be rid of."""
         self._status: dict[ReplicaKey, InstanceStatus] = {}
@@ -58,6 +60,8 @@ class RenewalSchedule:
         """Takes what the agent says; it goes out with the next renewal (at once where the settings say so)."""
         before = self._status.get(key)
         self._status[key] = status
+        if status.has_begun:
+            self.begun.add(key)
         shown = (before.phase, before.ready, before.reason) if before else None
         if self.local.settings.renew_on_change and shown != (status.phase, status.ready, status.reason):
             self._due_s[key] = self.local.now()
@@ -78,6 +82,7 @@ class RenewalSchedule:
         return status is not None and status.phase in ("Succeeded", "Failed")
 
     def forget(self, key: ReplicaKey) -> None:
+        self.begun.discard(key)
         self._status.pop(key, None)
         self._due_s.pop(key, None)
         self._signed.pop(key, None)

@@ -21,6 +21,7 @@ from veil.store.journal.rounds import Rounds
 from veil.store.journal.schema import MIGRATIONS
 from veil.store.journal.shares import StoredShares
 from veil.store.journal.signed import SignedLeaves
+from veil.store.journal.single_runs import SingleRunProofs
 
 
 class Journal:
@@ -35,6 +36,7 @@ class Journal:
         self.rounds = Rounds(self._database)
         self.asked = QuestionCounts(self._database)
         self.signed = SignedLeaves(self._database)
+        self.single_runs = SingleRunProofs(self._database)
         self.bindings = Bindings(self._database)
         self.restarts = RestartCounts(self._database)
         self.shares = StoredShares(self._database)

@@ -63,4 +63,5 @@ MIGRATIONS = (
     ALTER TABLE restarts ADD COLUMN end_started_s REAL NOT NULL DEFAULT 0;
     ALTER TABLE restarts ADD COLUMN end_finished_s REAL NOT NULL DEFAULT 0;
     """,
+    "CREATE TABLE single_runs (leaf BLOB PRIMARY KEY, proof BLOB NOT NULL);",
 )

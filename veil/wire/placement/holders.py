@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from veil.types import Digest
 from veil.wire.codec import Message, sha256
-from veil.wire.placement.rounds import AnyBound, Replicas
+from veil.wire.placement.rounds import AnyBound, Leaf, Replicas
 from veil.wire.scalars import Bytes16, Bytes32
 
 HELD_MAX = 4096
@@ -31,6 +31,8 @@ class Holding(Message, frozen=True, tag="veil/holding.1"):
     dropped: Annotated[tuple[Bytes32, ...], Meta(max_length=HELD_MAX)]
     digest: Bytes32
     """The SHA-256 of the sorted names of all that the node holds now."""
+    freed: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
+    """Its former replicas that run at most once, and may be placed again all the same."""
 
 
 class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):

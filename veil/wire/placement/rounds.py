@@ -370,6 +370,16 @@ class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
     started_s: UInt = 0
     observed_s: UInt = 0
 
+    @property
+    def has_begun(self) -> bool:
+        """True if a container has started."""
+        return not self.waits or bool(self.restarts or self.exit_code)
+
+    @property
+    def waits(self) -> bool:
+        """True if no container runs yet, or any more until its node may start it."""
+        return self.phase == "Pending" or self.reason == "WaitingForClaim"
+
 
 class Renew(Message, frozen=True, tag="veil/renew.3"):
     """A winner reports at a constant cadence that it holds this replica, in this state.

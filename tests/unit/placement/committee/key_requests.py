@@ -1,6 +1,6 @@
 """Decides a round and asks a key holder for its share of a sealed key."""
 
-from tests.unit.placement.simulator.doubles import CLUSTER
+from tests.unit.placement.simulator.doubles import CLUSTER, MemorySingleRuns
 from tests.unit.placement.simulator.table import Asked, body_of
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.committee.holders import KnownHolders
@@ -36,7 +36,7 @@ def told_of_nothing(holders):
 
 
 def keeper_of(local):
-    return KeyKeeper(local, told_of_nothing(KnownHolders(local)))
+    return KeyKeeper(local, told_of_nothing(KnownHolders(local, MemorySingleRuns())))
 
 
 def key_share(table, request, *, number=2, sender=None):

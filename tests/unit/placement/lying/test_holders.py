@@ -7,7 +7,7 @@ import pytest
 from tests.unit.placement.committee.key_requests import decided, told_of_nothing
 from tests.unit.placement.histories.twins import announces_nothing
 from tests.unit.placement.lying.held import announce, bound_to
-from tests.unit.placement.simulator.doubles import use_cheap_signatures
+from tests.unit.placement.simulator.doubles import MemorySingleRuns, use_cheap_signatures
 from tests.unit.placement.simulator.fencing import FencedWorld
 from tests.unit.placement.simulator.table import Table
 from veil.placement import reasons
@@ -23,7 +23,7 @@ from veil.wire.placement.rounds import RenewReply
 
 @pytest.fixture
 def holders(table):
-    return told_of_nothing(KnownHolders(table.local(0)))
+    return told_of_nothing(KnownHolders(table.local(0), MemorySingleRuns()))
 
 
 def test_a_holder_counts_until_it_lets_go_or_falls_silent(table, holders):
@@ -64,7 +64,7 @@ def shares(keeper, table, request):
 
 def test_an_old_decision_and_a_new_leaf_get_no_key_while_another_node_holds_the_replica():
     table = Table(confidential=True)
-    (proof, (winner, *_)), holders = decided(table), told_of_nothing(KnownHolders(table.local(0)))
+    (proof, (winner, *_)), holders = decided(table), told_of_nothing(KnownHolders(table.local(0), MemorySingleRuns()))
     holder, keeper = next(peer for peer in table.peers if peer != winner), KeyKeeper(holders.local, holders)
     announce(holders, holder, bound_to(table, holder, 0, round=table.round))
     assert shares(keeper, table, proof.key_request(winner, "template", bound_to(table, winner, 0, round=table.round))) == []
@@ -74,7 +74,7 @@ def test_an_old_decision_and_a_new_leaf_get_no_key_while_another_node_holds_the_
 
 def test_a_member_that_has_just_begun_gives_no_key_before_all_nodes_had_the_time_to_answer(table):
     (proof, (winner, *_)), local = decided(table), table.local(0)
-    holders = KnownHolders(local)
+    holders = KnownHolders(local, MemorySingleRuns())
     keeper = KeyKeeper(local, holders)
     assert [probe.peer for probe in holders.tick()] == table.peers
     assert shares(keeper, table, proof.key_request(winner, "resources")) == []

@@ -7,7 +7,7 @@ from msgspec import structs
 
 from tests.unit.placement.committee.key_requests import told_of_nothing
 from tests.unit.placement.lying.held import announce, bound_to
-from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads
+from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, MemorySingleRuns
 from tests.unit.placement.simulator.drawn import DrawnTable
 from tests.unit.placement.simulator.table import Asked, Table, body_of
 from tests.unit.placement.winner.winning_node import Winner, bound_winner
@@ -133,7 +133,7 @@ def test_a_stand_in_alone_ends_no_new_replica(table):
 
 
 def is_held(table, bound):
-    holders = told_of_nothing(KnownHolders(table.local(0)))
+    holders = told_of_nothing(KnownHolders(table.local(0), MemorySingleRuns()))
     announce(holders, table.peers[3], bound)
     return bool(holders.held_before(table.opened()))
 

@@ -203,6 +203,17 @@ class MemorySigned:
         return True
 
 
+class MemorySingleRuns(dict):
+    put = dict.__setitem__
+
+    def all(self):
+        return list(self.values())
+
+    def remove(self, leaves):
+        for leaf in leaves:
+            self.pop(leaf, None)
+
+
 class MemoryCounters:
     def __init__(self):
         self.values = {}
@@ -219,6 +230,7 @@ class MemoryJournal:
         self.counters = MemoryCounters()
         self.bindings = MemoryBindings()
         self.signed = MemorySigned()
+        self.single_runs = MemorySingleRuns()
         self.rounds = MemoryRounds()
         self.asked = MemoryAsked()
 

@@ -124,7 +124,11 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "A node has not told the new coordinator what it runs, so the coordinator waits for one lease.",
         WAIT,
     ),
-    "NodeLost": (Cause.NODE_LOST, "The node that ran it is silent.", "Wait: Veil places it again."),
+    "NodeLost": (
+        Cause.NODE_LOST,
+        "The node that ran it is silent.",
+        "Wait: Veil places it again. If it has failed, create it again.",
+    ),
     "InstancesMissing": (
         Cause.IN_PROGRESS,
         "The controller has not created the workload's instances yet, or this node has not heard of them.",

@@ -1,0 +1,79 @@
+"""A committee member remembers the holder of a replica that runs at most once, however long that holder is silent.
+
+Only the holder frees such a replica, by saying that it may run again. The record ends with the template.
+"""
+
+from collections.abc import Collection, Iterable
+
+from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import hash_of
+from veil.placement.ports import SingleRunRecord
+from veil.placement.rules.eligibility import anchored, runs_once
+from veil.placement.winner.renewals import bound_of
+from veil.types import Digest, ObjectId, PeerId
+from veil.wire.codec import encode
+from veil.wire.placement.rounds import AnyBound, Leaf
+
+SWEEP_S = 600.0
+"""How often the records of templates that are gone are removed."""
+
+
+class SingleRuns:
+    """Holds the journal's proofs in memory too. Its methods raise StorageUnavailable."""
+
+    def __init__(self, local: Local, record: SingleRunRecord) -> None:
+        self.local = local
+        self._record = record
+        self._of_workload: dict[bytes, dict[Digest, AnyBound]] = {}
+        for bound in map(bound_of, record.all()):
+            self._of_workload.setdefault(bound.leaf.object_id, {})[hash_of(bound.leaf)] = bound
+        self._sweep_s = local.now() + SWEEP_S
+
+    def of(self, object_id: bytes) -> Collection[AnyBound]:
+        """Returns the recorded proofs of a workload's replicas."""
+        return self._of_workload.get(object_id, {}).values()
+
+    def lacks(self, leaf: Leaf) -> bool:
+        """True if the replica of ``leaf`` runs at most once, and that leaf is not recorded."""
+        is_recorded = hash_of(leaf) in self._of_workload.get(leaf.object_id, {})
+        return not is_recorded and runs_once(self.local.view, ObjectId(leaf.object_id))
+
+    def take(self, bound: AnyBound) -> bool:
+        """Records an announced proof if it needs that. False while this node's view does not confirm it."""
+        leaf, name = bound.leaf, hash_of(bound.leaf)
+        found = anchored(self.local.view, ObjectId(leaf.object_id))
+        if found is not None and (not found.envelope.steering.once or found.generation > leaf.generation):
+            return True
+        if not is_bound(self.local, bound):
+            return False
+        if found is not None and self._of_workload.get(leaf.object_id, {}).get(name) != bound:
+            self._record.put(name, encode(bound))
+            self._of_workload.setdefault(leaf.object_id, {})[name] = bound
+        return True
+
+    def free(self, holder: PeerId, leaves: Iterable[Leaf]) -> None:
+        """Forgets those of ``leaves`` that are the holder's."""
+        self._remove([one for one in leaves if one.peer == holder and hash_of(one) in self._of_workload.get(one.object_id, {})])
+
+    def tick(self) -> None:
+        """Forgets the replicas of templates that are gone."""
+        if self.local.now() >= self._sweep_s:
+            self._sweep_s = self.local.now() + SWEEP_S
+            self._remove(
+                [bound.leaf for proofs in self._of_workload.values() for bound in proofs.values() if self._is_over(bound)]
+            )
+
+    def _is_over(self, bound: AnyBound) -> bool:
+        """A view that is still being rebuilt lacks the workload too, but then also the append."""
+        found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
+        return found.generation > bound.leaf.generation if found is not None else is_bound(self.local, bound)
+
+    def _remove(self, leaves: Collection[Leaf]) -> None:
+        if leaves:
+            self._record.remove(map(hash_of, leaves))
+        for leaf in leaves:
+            proofs = self._of_workload.get(leaf.object_id, {})
+            proofs.pop(hash_of(leaf), None)
+            if not proofs:
+                self._of_workload.pop(leaf.object_id, None)
