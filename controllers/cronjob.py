@@ -83,7 +83,7 @@ class CronJobController:
         if cronjob is None:
             self._since_s.pop(key, None)
             return None
-        if withheld_from(cronjob):
+        if withheld_from(cronjob) or cronjob["metadata"].get("deletionTimestamp"):
             return LOOK_S
         await self._act(key, cronjob, self._since_s.setdefault(key, now_s))
         due_s = CronSchedule(cronjob["spec"]["schedule"], cronjob["spec"].get("timeZone", "")).after(now_s)

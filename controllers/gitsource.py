@@ -76,10 +76,11 @@ class GitSourceController:
     def seen(self, source: Obj) -> None:
         """Takes the event that a source is there, and may have changed: what is under way for another spec ends.
 
-        Labels count too: they raise the generation, which the conditions have to follow.
+        Metadata counts too: it raises the generation, which the conditions have to follow.
         """
         key, metadata = _key_of(source), source["metadata"]
-        facts = (metadata.get("uid"), metadata.get("deletionTimestamp"), metadata.get("labels") or {}, source.get("spec"))
+        counted = ("uid", "deletionTimestamp", "labels", "annotations", "finalizers", "ownerReferences")
+        facts = (*(metadata.get(name) or None for name in counted), source.get("spec"))
         if key in self._followed and self._followed[key].facts == facts:
             return
         self._end(key)

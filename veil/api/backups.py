@@ -39,12 +39,16 @@ class BackupSource(Protocol):
         ...
 
 
+def check_rules(obj: Obj, live: Obj | None) -> None:
+    """Raises Conflict if the write would remove a rule that is in use."""
+    if live is not None and restoring_of(live) and backup_rules(live).keys() - backup_rules(obj).keys():
+        raise Conflict("a restore is running, and needs the annotation veil.dev/backup", hint="remove it when that has ended")
+
+
 async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: ObjectWriter, now_s: float) -> tuple[str, ...]:
     """Anchors the rules of ``obj`` if they have changed. Returns warnings for the client. Raises what the writer raises."""
     if (wanted := rules_to_record(obj, live, store, now_s)) is None:
         return ()
-    if restoring_of(obj) and live is not None and backup_rules(live).keys() - wanted.rules.keys():
-        raise Conflict("a restore is running, and needs the annotation veil.dev/backup", hint="remove it when that has ended")
     namespace, name = obj["metadata"]["namespace"], rules_name(wanted.kind, wanted.name)
     before = store.find(RECORD, namespace, name)
     if wanted.rules or live is not None:  # without a record, another node would renew the rule from its annotations

@@ -1,10 +1,12 @@
-"""The node that is asked for a StatefulSet makes its replicas' claims at once: it alone knows their templates' metadata.
+"""The node that is asked for a StatefulSet makes its replicas' claims at once, with their templates' metadata.
 
 What it cannot make, the acting home node makes when the replica has a node (:mod:`veil.node.records.claim_places`).
 """
 
 import asyncio
 from collections.abc import Sequence
+
+from msgspec.structs import replace
 
 from veil.api.ports import ObjectWriter
 from veil.errors import VeilError
@@ -15,6 +17,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import goes_by_claims
 from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import new_claim
+from veil.objects.metadata.notes import notes_of
 from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Obj
@@ -45,7 +48,9 @@ async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWri
 
     async def write() -> Obj:
         live = store.find(*key)
-        return await writer.apply(Admitted.of({**new, "status": live["status"]} if live is not None else new), live)
+        wanted, before = Admitted.of({**new, "status": live["status"]} if live is not None else new), notes_of(live or new)
+        notes = replace(before, annotations=before.annotations | annotations) if annotations else None
+        return await writer.apply(wanted.with_notes(notes), live)
 
     try:
         written = await despite_others(write)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from veil.client import kinds as names
 from veil.client.kinds import Resource
-from veil.manifest.validation.validate import NEEDLESS
+from veil.manifest.validation.validate import NEEDLESS, refusal_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +60,8 @@ class Kind:
     """Begins anew when it is deleted."""
     needless: str = ""
     """Why it changes nothing. Charts bring it, and look for it later: the node that is asked keeps it, and tells nobody."""
+    refusal: str = ""
+    """Answers each write. Discovery lists the kind, because kubectl and Helm would otherwise send no request."""
     grants: bool = False
     """Is a role or a binding, which the organisation's nodes share."""
     scales: bool = False
@@ -456,6 +458,20 @@ _NEEDLESS = tuple(
     Kind(resource=resource, stored=resource.kind, needless=NEEDLESS[resource.kind], columns=(_AGE,), categories=())
     for resource in names.NEEDLESS
 )
+_REFUSED = tuple(
+    Kind(resource=one, stored=one.kind, view=True, refusal=refusal_of(one.kind), columns=(_AGE,), categories=())
+    for one in (
+        Resource(kind="Lease", plural="leases", group="coordination.k8s.io", version="v1"),
+        Resource(
+            kind="CustomResourceDefinition",
+            plural="customresourcedefinitions",
+            group="apiextensions.k8s.io",
+            version="v1",
+            namespaced=False,
+            short_names=("crd", "crds"),
+        ),
+    )
+)
 _ROLES = tuple(Kind(resource=one, stored=one.kind, grants=True, columns=(_AGE,), categories=()) for one in names.ROLES)
 KINDS = (
     *(CORE_NAMESPACE, POD, CORE_NODE, EVENT, CORE_CONFIGMAP, CORE_SECRET, CORE_SERVICE, CORE_CLAIM),
@@ -467,6 +483,7 @@ KINDS = (
     *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE, HTTPROUTE),
     *_ROLES,
     *_NEEDLESS,
+    *_REFUSED,
 )
 """Kubernetes' own before ours: of two kinds with one name kubectl takes the first, and knows more about that one."""
 

@@ -7,6 +7,7 @@ from typing import Protocol
 from veil.access.rules import ApiAction
 from veil.access.users import ApiUser
 from veil.objects.canonical import Admitted
+from veil.objects.metadata.notes import Notes
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
 
@@ -23,6 +24,20 @@ class ObjectWriter(Protocol):
 
         Gives back the object as it is anchored: spec, labels, uid and generation; what is local to the node is not in it.
         Returns once this node has seen it on the chain. Raises Conflict, Forbidden, LimitExceeded, Unavailable.
+        """
+        ...
+
+    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+        """Gives ``live`` other annotations, finalizers and owner references. Returns and raises as :meth:`apply` does.
+
+        It returns ``live`` if annotations cannot be shared. With ``insists``, for a compare-and-swap, it raises instead.
+        """
+        ...
+
+    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+        """Marks the object as deleted and returns it, if it has to wait for a client's finalizer or for that of ``cascade``.
+
+        Returns None if :meth:`delete` can follow at once. Raises as :meth:`apply` does.
         """
         ...
 

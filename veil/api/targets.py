@@ -54,6 +54,10 @@ class Options:
     validation: Validation = "Strict"
     orphans: bool = False
     """True if a deletion is to leave what depends on the object."""
+    foreground: bool = False
+    """True if the object is to stay until its dependents are deleted."""
+    compares: bool = False
+    """True if the write names the state that it expects."""
     written_as: str = ""
     """The kind of Kubernetes that a Workload stands for. A stored one of another kind is not the one that is meant."""
 

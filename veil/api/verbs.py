@@ -1,14 +1,14 @@
 """The verbs do to the store what a request asks for: get, list, create, update, patch, delete, with Kubernetes' rules and without
 HTTP.
 
-Spec and labels of chain-held kinds go through the :class:`~veil.api.ports.ObjectWriter`; annotations, finalizers, owner
-references, field managers and status are this node's own and go straight into the store; what was applied from a GitSource is
-the one part of a status that is anchored. What a request changes of the local part is carried over as a difference, so that a
-controller's annotation written meanwhile is not lost.
+Spec, labels, annotations, finalizers and owner references of chain-held kinds go through the
+:class:`~veil.api.ports.ObjectWriter`. Field managers and status are this node's own and go straight into the store; what was
+applied from a GitSource is the one part of a status that is anchored.
 """
 
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -18,19 +18,21 @@ from veil.api.access import rights
 from veil.api.access.actions import action_on
 from veil.api.access.role_writes import RoleWrites, check_changeable
 from veil.api.access.secret_files import check_whole
-from veil.api.backups import record_rules
+from veil.api.backups import check_rules, record_rules
 from veil.api.changes import check_change, check_unread_claims, is_unchecked
+from veil.api.field_managers import VEIL, noted
 from veil.api.field_managers import apply as apply_fields
-from veil.api.field_managers import noted
 from veil.api.fields import check_fields
 from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
+from veil.api.kubernetes.metadata import changed_notes, merged
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
 from veil.api.validation import admissible, as_stored, check_metadata, granted, with_annotated_fields
+from veil.channel.remarks import remark
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
@@ -49,15 +51,14 @@ from veil.manifest.values.located import as_is
 from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
+from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of, is_waiting, of_programs
+from veil.objects.metadata.notes import Notes, following
 from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
 
 STRATEGIC = "application/strategic-merge-patch+json"
 GENERATED_NAME_TRIES = 8
-
-LOCAL_METADATA = ("annotations", "finalizers", "ownerReferences", "managedFields")
-"""The parts of metadata that are this node's own."""
 
 _BY_NAME = re.compile(r"(?:^|,)metadata\.name==?([^,=]+)")
 """A field selector that wants one object, and its name."""
@@ -204,7 +205,7 @@ class Verbs:
         return await despite_others(partial(self._update, caller, target, body, options))
 
     async def _update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
-        live = self._live(caller, target)
+        live, options = self._live(caller, target), replace(options, compares=_compares(body))
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
         return await self._replace(caller, target, live, _object(target.kind, stored(target.kind, body)), options)
@@ -214,7 +215,7 @@ class Verbs:
         return await despite_others(partial(self._patch, caller, target, form, change, options))
 
     async def _patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
-        kind = target.kind
+        kind, options = target.kind, replace(options, compares=_compares(change))
         if form == APPLY:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
@@ -243,6 +244,10 @@ class Verbs:
         new = apply_fields(live, applied, manager=options.manager, force=options.force, now=self._now())
         if live is not None:
             self._live(caller, target)
+            is_export = options.manager == VEIL or bool(applied["metadata"].get("creationTimestamp"))
+            options = replace(options, compares=options.compares and not is_export)  # its version means nothing here
+            if options.compares:
+                new["metadata"]["resourceVersion"] = applied["metadata"]["resourceVersion"]
             written = await self._replace(caller, target, live, new, options, applies=True)
             if kind.scales:
                 autoscaled.warn_of_count(applied, live, self._store)
@@ -283,12 +288,23 @@ class Verbs:
             return live
         if orphaned != live:
             live = await self._writer.apply(Admitted.of(orphaned), live)
+        cascade = ORPHAN if options.orphans else FOREGROUND if options.foreground else ""
+        if kind.anchored and (waiting := await self._writer.defer(live, cascade)) is not None:
+            if names := of_programs(finalizers_of(waiting)):
+                remark(f"{target.name} stays until a client removes {', '.join(names)} from its metadata.finalizers")
+            return waiting
+        return await self._end(kind, live)
+
+    async def _end(self, kind: Kind, live: Obj) -> Obj:
+        namespace, name = live["metadata"].get("namespace", ""), live["metadata"]["name"]
         if kind.anchored and not await self._writer.delete(live):
-            waiting = self._store.find(kind.stored, target.namespace, target.name)
+            waiting = self._store.find(kind.stored, namespace, name)
+            if waiting is not None and is_waiting(waiting):
+                return waiting
             mark = terminating if kind.stored == "GitSource" else claim_terminating
             return self._store.put(mark(waiting, self._now())) if waiting else live
         if kind.stored == "Namespace":
-            self._forget_needless(target.name)
+            self._forget_needless(name)
         if not kind.anchored and live["metadata"].get("finalizers"):
             marks = {"deletionTimestamp": self._now(), "deletionGracePeriodSeconds": 0}
             return self._put(kind, {**live, "metadata": {**live["metadata"], **marks}})
@@ -310,7 +326,7 @@ class Verbs:
         metadata = new["metadata"]
         wanted = metadata.get("resourceVersion")
         known = {live["metadata"]["resourceVersion"]}
-        if kind == BARE_POD and (instance := self.instance_of(target)) is not None:
+        if kind == BARE_POD and (instance := self.instance_of(target)) is not None and following(instance, live) == instance:
             known.add(instance["metadata"]["resourceVersion"])
         if wanted and wanted not in known:
             raise Conflict(
@@ -330,7 +346,8 @@ class Verbs:
             new["status"] = live.get("status")
             if "status" not in live:
                 new.pop("status")
-        return await self._write(caller, kind, live, new, options, by_hand=not (applies or status_only or caller.controllers))
+        by_hand = not (applies or status_only or caller.controllers)
+        return await self._write(caller, kind, live, new, options, by_hand=by_hand, status_only=status_only)
 
     async def _cordon(self, caller: Caller, kind: Kind, live: Obj, new: Obj, options: Options) -> Written:
         """Of a Node its users change one thing."""
@@ -344,7 +361,15 @@ class Verbs:
         return Written(served(caller, kind, changed, self._store))
 
     async def _write(
-        self, caller: Caller, kind: Kind, live: Obj | None, new: Obj, options: Options, *, by_hand: bool = False
+        self,
+        caller: Caller,
+        kind: Kind,
+        live: Obj | None,
+        new: Obj,
+        options: Options,
+        *,
+        by_hand: bool = False,
+        status_only: bool = False,
     ) -> Written:
         new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
@@ -386,43 +411,42 @@ class Verbs:
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
         if live is not None and _anchored(new) == _anchored(live):
             admitted = None
+        notes = changed_notes(new, live, self._store) if kind.anchored and not status_only else None
         if options.dry_run:
             if admitted is not None:
                 self._writer.check(admitted, live)
             return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
+        if not kind.anchored:
+            return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
+        new, more = await self._anchor(kind, live, new, admitted, notes, insists=options.compares)
+        return Written(self._shown(caller, kind, new), live is None, warnings + more)
+
+    async def _anchor(
+        self, kind: Kind, live: Obj | None, new: Obj, admitted: Admitted | None, notes: Notes | None, *, insists: bool
+    ) -> tuple[Obj, tuple[str, ...]]:
+        """Writes what has changed of a chain-held object. Returns it as it is stored, and warnings."""
+        check_rules(new, live)
         unmade = claims.unmade(new, self._store) if admitted is not None and kind.stored == "Workload" else []
         if admitted is not None:
-            merged = self._merged(await self._writer.apply(admitted, live), new, live)
-            new = {**merged, "status": new["status"]} if record_of(new) != record_of(live or {}) else merged
-        if kind.anchored:
-            key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
-            shown = self._store.find(*key)
-            warnings += await despite_others(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
-            if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
-                new = self._merged(new, new, live)
-        if kind.anchored and _may_go(new):
+            written = merged(await self._writer.apply(admitted.with_notes(notes), live), new, live, self._store)
+            new = {**written, "status": new["status"]} if record_of(new) != record_of(live or {}) else written
+        elif notes is not None and live is not None:
+            new = merged(await self._writer.annotate(live, notes, insists=insists), new, live, self._store)
+        key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
+        shown = self._store.find(*key)
+        warnings = await despite_others(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
+        if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
+            new = merged(new, new, live, self._store)
+        if live is not None and is_waiting(live) and not is_waiting(new):
+            with suppress(NotFound, Conflict):  # the acting home node completes the deletion too
+                if shown is not None and shown["metadata"]["uid"] == new["metadata"]["uid"]:
+                    new = await self._end(kind, self._store.put(new))
+            return new, warnings
+        if live is not None and _may_go(new) and not _may_go(live) and live["metadata"].get("deletionTimestamp"):
             await self._writer.release(new)
-        new = self._put(kind, new)
-        warnings += await claims.make(new, unmade, self._store, self._writer)
-        return Written(self._shown(caller, kind, new), live is None, warnings)
-
-    def _merged(self, anchored: Obj, wanted: Obj, before: Obj | None) -> Obj:
-        """What was anchored, with the local part as it is now and the changes to it that the request asked for.
-
-        What the node itself annotates belongs to what was anchored: to its generation or a newer one.
-        """
-        metadata = anchored["metadata"]
-        current = self._store.find(anchored["kind"], metadata.get("namespace", ""), metadata["name"])
-        base = anchored
-        if current is not None and current["metadata"].get("uid") == metadata.get("uid"):
-            newer = current["metadata"].get("generation", 0) >= metadata.get("generation", 0)
-            base = current if newer else anchored | {key: current[key] for key in ("status",) if key in current}
-            metadata = {**base["metadata"], **_local(current)}
-        old = _local(before) if before else {}
-        new = _local(wanted)
-        changed = patches.merge(_local({"metadata": metadata}), patches.difference(old, new))
-        rest = {key: value for key, value in metadata.items() if key not in LOCAL_METADATA}
-        return {**base, "metadata": with_own_annotations({**rest, **changed}, base["metadata"])}
+            return self._remove(kind, new), warnings
+        new = self._store.put(new)
+        return new, warnings + await claims.make(new, unmade, self._store, self._writer)
 
     def _put(self, kind: Kind, obj: Obj) -> Obj:
         if _may_go(obj):
@@ -483,8 +507,8 @@ class Verbs:
 def patched(form: str, obj: Obj, change: object, *, strategic: bool = False) -> Obj:
     """Returns ``obj`` after a patch of media type ``form``. Raises Rejected (415), InvalidInput."""
     if form == MERGE:
-        merged: Obj = patches.merge(obj, change)
-        return merged
+        changed: Obj = patches.merge(obj, change)
+        return changed
     if form == JSON_PATCH:
         return patches.json_patch(obj, change)
     if form == STRATEGIC and strategic:
@@ -540,6 +564,17 @@ def _without_node(pod: Obj, shown: Obj) -> Obj:
     return {**pod, "spec": {name: value for name, value in spec.items() if name != "nodeName"}}
 
 
+def _compares(sent: object) -> bool:
+    """True if an object or a patch names the state that it expects."""
+    if isinstance(sent, list):
+        return any(
+            isinstance(step, dict) and (step.get("op") == "test" or step.get("path") == "/metadata/resourceVersion")
+            for step in sent
+        )
+    metadata = sent.get("metadata") if isinstance(sent, dict) else None
+    return isinstance(metadata, dict) and bool(metadata.get("resourceVersion"))
+
+
 def _renamed(obj: Obj, name: str) -> Obj:
     return {**obj, "metadata": {**obj["metadata"], "name": name}}
 
@@ -551,10 +586,6 @@ def _may_go(obj: Obj) -> bool:
 
 def _anchored(obj: Obj) -> tuple[object, ...]:
     return obj.get("spec") or {}, obj["metadata"].get("labels") or {}, record_of(obj)
-
-
-def _local(obj: Obj) -> Obj:
-    return {key: obj["metadata"][key] for key in LOCAL_METADATA if obj["metadata"].get(key)}
 
 
 def _overlay(metadata: Obj) -> Obj:

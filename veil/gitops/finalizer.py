@@ -15,9 +15,6 @@ BEING_DELETED = "BeingDeleted"
 _MESSAGE = "it is being deleted: a home node first removes the objects that were applied from it"
 
 
-_MARKS = ("deletionTimestamp", "deletionGracePeriodSeconds")
-
-
 def is_held(spec: object) -> bool:
     """True if a GitSource with this spec waits for its objects when it is deleted."""
     return isinstance(spec, dict) and spec.get("deletionPolicy") == "Delete"
@@ -36,21 +33,17 @@ def with_finalizer(source: Obj) -> Obj:
     return {**source, "metadata": rest | ({"finalizers": finalizers} if finalizers else {})}
 
 
-def spared(source: Obj) -> Obj:
-    """Returns the source without any word of a deletion: the block that had it is not part of the chain any more."""
-    metadata = source["metadata"]
-    if not metadata.get("deletionTimestamp"):
-        return source
-    return {**source, "metadata": {key: value for key, value in metadata.items() if key not in _MARKS}}
-
-
 def terminating(source: Obj, now: str) -> Obj:
     """Returns the source as it is shown while its finalizer holds up its deletion, since ``now`` unless it says when."""
     metadata, status = source["metadata"], source.get("status") or {}
-    if metadata.get("deletionTimestamp"):
+    if metadata.get("deletionTimestamp") and FINALIZER in (metadata.get("finalizers") or ()):
         return source
     finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))
-    marks = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0, "finalizers": finalizers}
+    marks = {
+        "deletionTimestamp": metadata.get("deletionTimestamp", now),
+        "deletionGracePeriodSeconds": 0,
+        "finalizers": finalizers,
+    }
     state = SyncState(False, BEING_DELETED, _MESSAGE)
     shown = conditions(status.get("conditions") or (), state, generation=metadata.get("generation", 0), now=now)
     return {**source, "metadata": {**metadata, **marks}, "status": {**status, "conditions": shown}}

@@ -220,6 +220,7 @@ class Duties:
     async def _complete_copies(self) -> None:
         await self._parts.upkeep.replication.sync()
         await self._parts.upkeep.resealing.sync()
+        await self._parts.upkeep.notes.sync()
 
     async def _check_shown(self) -> None:
         if self._parts.state.reports.check_shown():

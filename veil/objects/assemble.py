@@ -14,22 +14,21 @@ from veil.manifest.steering import steered_status
 from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.objects.canonical import plain_lists
+from veil.objects.metadata.finalizers import with_deletion
+from veil.objects.metadata.notes import OWN_ANNOTATIONS, SHOWN_NOTES, Notes, shown_digest, with_notes
 from veil.objects.split import join
-from veil.rollout.names import TEMPLATE_GENERATION
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
 from veil.store.rows import ObjectRow
 from veil.types import Obj
 from veil.wire.objects import Body, Envelope, Resources
 
 API_VERSION = "veil.dev/v1alpha1"
 
-_OWN = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION)
-"""Annotations that say what this node knows of an object: set here, whatever a request says."""
-
 
 def with_own_annotations(metadata: Obj, known: Obj) -> Obj:
     """Returns ``metadata`` with the node's own annotations as they are in ``known``, the metadata of the object as it is."""
-    annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key not in _OWN}
-    annotations |= {key: value for key, value in (known.get("annotations") or {}).items() if key in _OWN}
+    annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key not in OWN_ANNOTATIONS}
+    annotations |= {key: value for key, value in (known.get("annotations") or {}).items() if key in OWN_ANNOTATIONS}
     rest = {key: value for key, value in metadata.items() if key != "annotations"}
     return rest | ({"annotations": annotations} if annotations else {})
 
@@ -67,7 +66,7 @@ def with_spec(
 ) -> Obj:
     """Returns the object of a projection's row whose spec is known. ``withheld``: what this node cannot read of it.
 
-    What is local (annotations, finalizers, status …) is that of ``live``, unless that is another object of the same name.
+    Notes, field managers and status are those of ``live``, unless that is another object of the same name.
     """
     uid = str(uuid.UUID(bytes=envelope.uid))
     if live is not None and live["metadata"].get("uid") != uid:
@@ -78,7 +77,7 @@ def with_spec(
         metadata["namespace"] = envelope.namespace
     if envelope.labels:
         metadata["labels"] = dict(envelope.labels)
-    own = {}
+    own = {key: value for key, value in (metadata.get("annotations") or {}).items() if key == SHOWN_NOTES}
     if withheld:
         own[WITHHELD] = ",".join(withheld)
     if envelope.kind == "Workload":
@@ -95,6 +94,16 @@ def with_spec(
     if record is not None:
         status = {key: value for key, value in status.items() if key not in RECORDED.get(envelope.kind, ())} | record
     return obj | ({"status": status} if status else {})
+
+
+def with_metadata(obj: Obj, row: ObjectRow, envelope: Envelope, notes: Notes | None) -> Obj:
+    """Returns ``obj`` with the envelope's ``notes``, unless they are unknown, and with what the envelope says of a deletion."""
+    steering = envelope.steering
+    metadata = obj["metadata"] if notes is None else with_notes(obj["metadata"], notes, steering.notes)
+    metadata = with_deletion(metadata, steering, is_known=shown_digest(metadata) == steering.notes, is_ending=row.deleting)
+    if envelope.kind == "Workload" and steering.deleted_at and not steering.stopping:
+        metadata["annotations"] = metadata.get("annotations", {}) | {RUNS_ON: "true"}
+    return {**obj, "metadata": metadata}
 
 
 def _withheld(envelope: Envelope, spec: Obj, resources: Resources | None) -> list[str]:

@@ -4,10 +4,11 @@ Quantities are in their shortest form and defaults are filled in, but not inside
 default added to one of its items would look like a change to everybody who applies the same manifest again.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from veil.manifest.schemas import Schema, schema
+from veil.objects.metadata.notes import Notes
 from veil.objects.split import ObjectParts, join, split
 from veil.types import Obj
 from veil.wire.objects import Envelope
@@ -27,6 +28,10 @@ class Admitted:
         parts = split(obj)
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
         return cls(parts, plain_lists(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
+
+    def with_notes(self, notes: Notes | None) -> "Admitted":
+        """Returns the same write with new notes."""
+        return Admitted(replace(self.parts, notes=notes), self.spec)
 
 
 def plain_lists(kind: str, spec: Obj) -> Obj:

@@ -3,10 +3,13 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
+import msgspec
+
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
+from veil.objects.metadata.notes import Notes
 from veil.store.projection import Projection
 from veil.store.rows import DeletedRow
 from veil.types import Digest, ObjectId, PeerId, Secret, namespace_of
@@ -82,6 +85,17 @@ class Contents:
         """
         opened = await self._opened(envelope, Digest(envelope.template))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
+
+    async def notes(self, envelope: Envelope) -> Notes | None:
+        """Returns an object's notes, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
+        digest = Digest(envelope.steering.notes)
+        if not digest or (key := await self.key(envelope, digest)) is None:
+            return None
+        body = decode(open_part(await self._sealed(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
+        try:
+            return msgspec.convert(body.spec, Notes)
+        except msgspec.ValidationError as error:
+            raise Untrusted(f"the metadata of {envelope.kind} {envelope.name} is malformed: {error}") from error
 
     async def left_behind(self, deleted: DeletedRow) -> Body | None:
         """Returns what :meth:`template` does, also of an object that the same owner deleted in the namespace's life before."""

@@ -56,7 +56,9 @@ class Outdated:
         named: dict[Digest, ObjectId] = {}
         for envelope in filter(None, envelopes):
             sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
-            named |= {Digest(digest): envelope.object_id for digest in (*sealed, envelope.annex) if digest}
+            named |= {
+                Digest(digest): envelope.object_id for digest in (*sealed, envelope.annex, envelope.steering.notes) if digest
+            }
         for digest in named:
             self._uses[digest] += 1
             self._since.pop(digest, None)

@@ -1,7 +1,7 @@
 """Turns the chain's projection into the objects that the API serves.
 
 The projection holds envelopes; the API shows whole objects: envelope, body, and (on a home node) the exact resources. What is
-local to this node (annotations, finalizers, status) stays as it is. Objects that the chain no longer has are removed.
+local to this node (field managers, status) stays as it is. Objects that the chain no longer has are removed.
 
 Any account that may write in some namespace chooses what is in an envelope and behind its digests. So each object is assembled by
 itself: one that cannot be read, or whose parts cannot be had, keeps no other waiting.
@@ -16,7 +16,7 @@ from collections.abc import Container
 from typing import NamedTuple, TypeVar
 
 from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, VeilError
-from veil.gitops.finalizer import spared, terminating, with_finalizer
+from veil.gitops.finalizer import terminating, with_finalizer
 from veil.identity import peer_id_text
 from veil.manifest.claims import require_readable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -24,9 +24,10 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Member, Mesh
 from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch
-from veil.objects.assemble import assemble
+from veil.objects.assemble import assemble, with_metadata
 from veil.objects.claims.views import as_read
 from veil.objects.contents import Contents
+from veil.objects.metadata.notes import Notes
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
 from veil.store.ahead import Key
@@ -73,6 +74,7 @@ class _Parts(NamedTuple):
     resources: Resources | None
     template: Body | None
     record: Body | None
+    notes: Notes | None
     complete: bool
 
 
@@ -264,7 +266,7 @@ class ChainReader:
         return [peer_id_text(peer) for peer in self._projection.namespace(namespace_of(row.object_id)).homes]
 
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
-        body, resources, template, record, complete = None, None, None, None, True
+        body, resources, template, record, notes, complete = None, None, None, None, None, True
         try:
             if (annex := await self._contents.annex(envelope)) is not None:
                 self._projection.annexes[envelope.annex] = annex
@@ -273,12 +275,13 @@ class ChainReader:
             resources = await self._contents.resources(envelope)
             template = await self._contents.template(envelope)
             record = await self._contents.record(envelope)
+            notes = await self._contents.notes(envelope)
         except Unavailable as error:
             log.info("%s %s is shown in part: %s", envelope.kind, envelope.name, error.message)
             complete = False
         except Untrusted as error:
             log.warning("%s %s is shown in part: %s: %s", envelope.kind, envelope.name, error.reason, error.message)
-        return _Parts(row, envelope, body, resources, template, record, complete)
+        return _Parts(row, envelope, body, resources, template, record, notes, complete)
 
     def _put(self, parts: _Parts) -> None:
         """Stores the object, unless the chain has moved on meanwhile: then it is done again.
@@ -295,11 +298,12 @@ class ChainReader:
         except (KeyError, TypeError, ValueError, AttributeError, InvalidInput) as error:
             log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)
             obj = assemble(row, envelope, None, None, live, None)
+        obj = with_metadata(obj, row, envelope, parts.notes)
         self._date(obj, live, row.kind, row.object_id)
         if envelope.kind == "Namespace" and (homes := self._homes(row)):
             obj["spec"]["homePeers"] = homes
         if envelope.kind == "GitSource":
-            obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(spared(obj))
+            obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(obj)
         if envelope.kind == CLAIM:
             obj = as_read(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
         obj = self._store.put(obj)

@@ -70,6 +70,7 @@ class Replication:
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
         found = [
             envelope.annex,
+            envelope.steering.notes,
             *((envelope.body, envelope.resources, envelope.template) if envelope.kind != "Namespace" else ()),
         ]
         for epoch in epochs:

@@ -157,12 +157,13 @@ class ForHomes:
 def seal_for_homes(parts: ObjectParts, homes: Homes) -> ForHomes:
     """Seals the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
     assert parts.template is not None
-    spec = _to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)
-    record = _to_homes(Body(spec=parts.record), "resources", parts.object_id, homes) if parts.record else None
+    spec = seal_to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)
+    record = seal_to_homes(Body(spec=parts.record), "resources", parts.object_id, homes) if parts.record else None
     return ForHomes(spec=spec, record=record)
 
 
-def _to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId, homes: Homes) -> bytes:
+def seal_to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId, homes: Homes) -> bytes:
+    """Returns a part that only ``homes`` open. Raises LimitExceeded."""
     plaintext = encode(body)
     if len(plaintext) > SEALED_BODY_MAX_BYTES:
         raise LimitExceeded(

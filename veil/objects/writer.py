@@ -32,24 +32,31 @@ from veil.manifest.values.quantity import parse_bytes
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.announcing import Announcing
-from veil.objects.assemble import with_spec
+from veil.objects.assemble import with_metadata, with_spec
 from veil.objects.canonical import Admitted, make_envelope
 from veil.objects.claims.views import room_bytes
+from veil.objects.contents import Contents as SealedParts
+from veil.objects.contents import fetch_annex
 from veil.objects.copies import Copies
 from veil.objects.demands import Demands
 from veil.objects.enveloping import Enveloping
+from veil.objects.metadata.notes import Notes, notes_of, shown_digest
+from veil.objects.metadata.owners import row_of
+from veil.objects.metadata.sharing import Noted, Sharing, carried_over, has_only_annotations, steered
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
 from veil.objects.sealing import EpochKeys, ForHomes, Homes, Sealed, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
+from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.datasets import dataset_digests
+from veil.wire.forms import WrittenEnvelope
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, object_id, same_template
 
 log = logging.getLogger(__name__)
@@ -102,6 +109,7 @@ class ChainWriter:
         self._announcing = Announcing(mesh, chain, concerned=lookups.concerned)
         self._namespaces = Namespaces(chain, projection)
         self._enveloping = Enveloping(projection, mesh, self._random)
+        self._sharing = Sharing(mesh=mesh, projection=projection, store=store, contents=SealedParts(mesh, identity, projection))
         self.copies = Copies(mesh, self._random)
         """The copies of contents, for the node's loop that completes them."""
         self._sight = Sight(chain, projection, silence_s=silence_max_s)
@@ -148,10 +156,12 @@ class ChainWriter:
             envelope = self._envelope(parts, before, secret, body)
             if outcome and row:
                 envelope = await self._still_finished(envelope, before, row, outcome)
+            envelope = carried_over(envelope, before)
+            noted = await self._sharing.noted(envelope, parts.notes, live, self._readers(envelope, spec), insists=False)
             if parts.kind == "PersistentVolumeClaim":
-                envelope = self._enveloping.with_size(envelope, parse_bytes(size_of(spec)))
-            data, annex = await self._enveloping.write(envelope, before)
-            contents = [*filter(None, (body, annex)), *(secret.contents if secret else [])]
+                noted = noted._replace(envelope=self._enveloping.with_size(noted.envelope, parse_bytes(size_of(spec))))
+            noted, (data, annex) = await self._fitted(noted, before, insists=False)
+            contents = [*filter(None, (body, annex, noted.content)), *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
         expected = row.generation if row else Generation(0)
         finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
@@ -177,9 +187,89 @@ class ChainWriter:
             record=parts.record,
             resources=parts.resources,
         )
+        written = with_metadata(written, seen, envelope, noted.notes)
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
+        if parts.kind == "Namespace" and envelope.steering.notes and shown_digest(written["metadata"]) == envelope.steering.notes:
+            has_moved = live is not None and not noted.notes and live["spec"].get("homePeers") != spec["homePeers"]
+            if has_moved or self._projection.life(parts.object_id).name != readers.life:  # a life is named by its first envelope
+                return await self.annotate(written, notes_of(written))
         return written
+
+    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+        """Anchors new notes alone, see :class:`veil.api.ports.ObjectWriter`. It needs no key epoch, and opens no spec."""
+        row, before = self._before(_parts_of(live), live)
+        if row is None or before is None or row.deleting:
+            return live
+        noted = await self._sharing.noted(before, notes, live, self._readers(before, live["spec"]), insists=insists)
+        return await self._steer(live, noted, insists=insists)
+
+    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+        """Marks an object as deleted if it has to wait, see :class:`veil.api.ports.ObjectWriter`."""
+        row = row_of(obj, self._projection)
+        before = envelope_of(row) if row is not None and not row.deleting else None
+        marked = self._sharing.marked(before, obj, cascade) if before is not None else None
+        return None if marked is None else await self._steer(obj, Noted(marked))
+
+    async def spare(self, obj: Obj) -> bool:
+        """Takes back a deletion that :meth:`defer` has marked, and the object's owners. False if there is no such deletion."""
+        row, before = self._before(_parts_of(obj), obj)
+        if row is None or before is None or row.deleting or not before.steering.deleted_at:
+            return False
+        notes = structs.replace(notes_of(obj), references=[], owners={})
+        envelope = steered(before, deleted_at=0, cascade="", stopping=False)
+        await self._steer(obj, await self._sharing.noted(envelope, notes, obj, self._readers(before, obj["spec"]), insists=True))
+        return True
+
+    async def _steer(self, live: Obj, noted: Noted, *, insists: bool = False) -> Obj:
+        """Anchors an envelope that differs only in notes and deletion, and stores the object ahead of the reader."""
+        parts = _parts_of(live)
+        (row, before), what = self._before(parts, live), f"{parts.kind} {_named(parts.namespace, parts.name)}"
+        if row is None or noted.envelope == before:
+            return live
+        with unsent(what):
+            if (lists := await fetch_annex(self._mesh, noted.envelope)) is not None:
+                noted = noted._replace(envelope=noted.envelope.with_annex(lists))
+            noted, (data, annex) = await self._fitted(noted, before, insists=insists)
+            self._announcing.tell(row.object_id)
+            if contents := [*filter(None, (annex, noted.content))]:
+                await self.copies.keep(contents, self._homes(parts.namespace or parts.name))
+            bits = (await self._chain.object_state(row.kind, row.object_id)).finalizers if parts.kind == "GitSource" else 0
+        with named(parts.namespace, parts.name), sent(what):
+            generation = await self._objects.apply_object(row.kind, row.object_id, row.generation, data, finalizers=bits)
+        self._announcing.written(row.object_id)
+        await self._sight.wait(
+            f"{what} is stored on the chain as generation {generation}",
+            lambda: self._is_gone(row.kind, row.object_id, Generation(generation - 1)),
+        )
+
+        def steered_so(obj: Obj) -> Obj:
+            return with_metadata(
+                {**obj, "metadata": obj["metadata"] | {"generation": generation}}, row, noted.envelope, noted.notes
+            )
+
+        shown = self._store.find(parts.kind, parts.namespace, parts.name)
+        if shown is not None and shown["metadata"].get("generation") == row.generation:
+            return self._store.put(steered_so(shown))
+        return steered_so(live)
+
+    async def _fitted(self, noted: Noted, before: Envelope | None, *, insists: bool) -> tuple[Noted, WrittenEnvelope]:
+        """Returns the envelope's bytes. Annotations give way to an object that fits only without their digest."""
+        try:
+            return noted, await self._enveloping.write(noted.envelope, before)
+        except LimitExceeded:
+            if insists or not has_only_annotations(noted.envelope.steering):
+                raise
+        plain = steered(noted.envelope, notes=b"")
+        written = await self._enveloping.write(plain, before)
+        remark("only this node has the annotations, because the public envelope is full: shorten names or selectors")
+        return Noted(plain), written
+
+    def _readers(self, envelope: Envelope, spec: Obj) -> Homes:
+        """Returns the nodes that read an object's notes. The registry learns a Namespace's home nodes after its envelope."""
+        wished = spec.get("homePeers", ()) if envelope.kind == "Namespace" else ()
+        peers = tuple(map(parse_peer_id, wished)) or self._homes(envelope.namespace or envelope.name)
+        return Homes(peers, self._projection.life(envelope.object_id).name)
 
     async def create_pool(self, pool: Envelope, resources: Resources) -> None:
         """Anchors a pool whose places have that size. It has no template, and is never shown. Raises as :meth:`apply` does."""
@@ -268,6 +358,8 @@ class ChainWriter:
         row = self._projection.object(kind, where)
         if row is None:
             raise NotFound(f"{obj['kind']} {_named(namespace, name)} is not on the chain", hint="it was deleted meanwhile")
+        if row.deleting or await self.defer(obj, "") is not None:
+            return False
         self._announcing.tell(where)
         what = f"{obj['kind']} {_named(namespace, name)}"
         generation = await self._give_finalizer(row, what, namespace, name) if waits else row.generation
@@ -455,6 +547,14 @@ def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
         return None
     record = wanted.parts.steering.ended
     return None if record is not None and record != ended(live) else lasting_outcome(live, wanted.spec)
+
+
+def _parts_of(obj: Obj) -> ObjectParts:
+    """Returns only the parts that name a stored object."""
+    metadata = obj["metadata"]
+    return ObjectParts(
+        kind=obj["kind"], namespace=metadata.get("namespace", ""), name=metadata["name"], object_id=_object_id(obj)
+    )
 
 
 def _object_id(obj: Obj) -> ObjectId:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from veil.manifest.ending import RECORD, ended, is_to_end
-from veil.rollout.names import TEMPLATE_GENERATION, instance_labels, instance_name
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 from veil.types import Obj
@@ -47,20 +47,21 @@ def _asked_in(workload: Obj) -> tuple[object, ...]:
 
 
 def desired_of(workload: Obj) -> Desired:
-    """Returns what a Workload asks for; nothing at all once it is being deleted.
+    """Returns what a Workload asks for; nothing at all once its deletion stops it.
 
     Its generation is that of the template, as the API annotates it; where nothing says so, the object's own.
     """
     metadata, spec = workload["metadata"], workload.get("spec", {})
     generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata["generation"]
-    replicas = 0 if metadata.get("deletionTimestamp") else int(spec.get("replicas", 1))
+    stops = bool(metadata.get("deletionTimestamp")) and RUNS_ON not in (metadata.get("annotations") or {})
+    replicas = 0 if stops else int(spec.get("replicas", 1))
     record = ended(workload)
     desired = Desired(
         generation=int(generation),
         replicas=replicas,
         strategy=strategy_of(spec),
         ends=is_to_end(spec),
-        paused=bool(spec.get("paused")) and not metadata.get("deletionTimestamp"),
+        paused=bool(spec.get("paused")) and not stops,
         parallelism=spec.get("parallelism"),
         ordered=bool(spec.get("ordered")),
         parallel=bool(spec.get("parallel")),

@@ -15,6 +15,9 @@ LABEL_REPLICA = "veil.dev/replica"
 TEMPLATE_GENERATION = "veil.dev/template-generation"
 """This annotation says in which generation what a Workload runs, or where it may run, last changed."""
 
+RUNS_ON = "veil.dev/runs-on"
+"""A deleted Workload has this annotation if its replicas run until its finalizers are gone."""
+
 SUPPLIED = "veil.dev/supplied"
 """This annotation says after which generation a template got the objects that it names, if they came later."""
 

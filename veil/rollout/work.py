@@ -36,8 +36,8 @@ class WorkTally(NamedTuple):
 
 
 def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
-    """Returns the tally over all ``instances`` of ``workload``."""
-    desired, record = desired_of(workload), ended(workload)
+    """Returns the tally over all ``instances`` of ``workload``. A deletion completes no work."""
+    desired, record = desired_of({**workload, "metadata": {**workload["metadata"], "deletionTimestamp": None}}), ended(workload)
     seen = [(observed_of(one), one.get("status") or {}) for one in instances]
     # a finished Job that was changed has the Instances of an earlier generation
     generation = max((one.generation for one, _ in seen), default=0) if desired.is_over else desired.generation

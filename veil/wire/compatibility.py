@@ -65,6 +65,7 @@ OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circu
 ROLES = ReleaseFeature((0, 8, 0))  # nodes share their organisation's roles, and name the user of a session
 ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
 SINGLE_RUNS = ReleaseFeature((0, 8, 0))  # the committee remembers who held a replica that runs at most once
+SHARED_METADATA = ReleaseFeature((0, 8, 0))  # home nodes share annotations, and honour finalizers and owner references
 SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
 TAKEOVERS = ReleaseFeature((0, 8, 0))
 TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs

@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta, field
 
 from veil.wire.codec import ExtensibleMessage
-from veil.wire.scalars import Bytes16, UInt
+from veil.wire.scalars import Bytes16, OptionalDigest, UInt
 
 Places = tuple[str, ...]
 """Where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
@@ -33,7 +33,8 @@ SEALED_SIZE_BYTES = 56
 class Steering(ExtensibleMessage, frozen=True):
     """Holds what steers a workload's replicas and replaces none: a change here keeps the template generation.
 
-    :mod:`veil.manifest.steering` says which field of a Workload each one is. A claim has those from ``places`` on.
+    :mod:`veil.manifest.steering` says which field of a Workload each one is. A claim has those from ``places`` on, and every
+    kind those from ``notes`` on.
     """
 
     paused: bool = False
@@ -65,6 +66,18 @@ class Steering(ExtensibleMessage, frozen=True):
     """True if such a policy deletes the claim: the next one of its name does not wait for its data."""
     size: Annotated[bytes, Meta(max_length=SEALED_SIZE_BYTES)] = b""
     """The claim's size, sealed to its node, so that it grows under a running program."""
+    notes: OptionalDigest = b""
+    """Digest of the SealedPart with annotations, finalizers and owner references (:mod:`veil.objects.metadata.notes`)."""
+    held: bool = False
+    """True if the notes have a finalizer that a deletion waits for."""
+    owned: bool = False
+    """True if the notes name an owner."""
+    deleted_at: Annotated[int, Meta(ge=0, le=2**33)] = 0
+    """Since when a deletion waits, in Unix seconds."""
+    cascade: str = ""
+    """The finalizer by which that deletion waits for the object's dependents."""
+    stopping: bool = False
+    """True if a workload's replicas end while its deletion waits."""
 
     @property
     def leaves_data(self) -> bool:

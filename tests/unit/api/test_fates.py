@@ -10,10 +10,12 @@ from tests.doubles.api import FakeNode
 from tests.doubles.manifests import a_claim, an_ingress
 from tests.unit.manifest.kubernetes.charts import at, manifest, ours, plain, pod_in
 from veil.api import field_managers
+from veil.api.discovery import documents
+from veil.api.kinds import KINDS
 from veil.api.validation import admissible, check_metadata
 from veil.client.api import ApiClient
-from veil.client.kinds import CORE_CONFIGMAPS, DEPLOYMENTS, INGRESSES
-from veil.errors import ManifestInvalid
+from veil.client.kinds import CORE_SERVICES, DEPLOYMENTS, INGRESSES, Resource
+from veil.errors import ManifestInvalid, NotFound, VeilError
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.schemas import ANCHORED_KINDS
@@ -52,8 +54,6 @@ LIMITS = [
     (at(manifest({}), "spec template", {APPARMOR: "localhost/strict"}), "apparmor"),
     (manifest({}, "Pod", {APPARMOR: "runtime/default"}), "apparmor"),
     (at(plain("Namespace"), "", {ENFORCE: "restricted"}, "labels"), "Pod Security Standard"),
-    (with_metadata(a_claim(), HOLD), "without waiting for example.org/hold"),
-    (with_metadata(plain("Secret"), {"finalizers": ["kubernetes.io/pvc-protection"]}), "metadata.finalizers"),
     (service({"haproxy.org/allow-list": "192.0.2.0/24"}), "through an Ingress"),
     (service({"konghq.com/plugins": "login"}), "through an Ingress"),
     (service({"cloud.google.com/backend-config": "{}"}), "through an Ingress"),
@@ -81,9 +81,9 @@ def test_a_stored_cronjob_with_a_limit_still_runs() -> None:
 
 
 async def test_a_limit_that_changes_only_metadata_is_refused(client: ApiClient) -> None:
-    await client.create(CORE_CONFIGMAPS, plain("ConfigMap"), "default")
-    with pytest.raises(ManifestInvalid, match="finalizers"):
-        await client.patch(CORE_CONFIGMAPS, "a", {"metadata": HOLD}, "default")
+    await client.create(CORE_SERVICES, service({}), "default")
+    with pytest.raises(ManifestInvalid, match="through an Ingress"):
+        await client.patch(CORE_SERVICES, "a", at({}, "", {"konghq.com/plugins": "login"}), "default")
     await client.create(DEPLOYMENTS, manifest({}), "default")
     with pytest.raises(ManifestInvalid, match="hostUsers"):
         await client.update(DEPLOYMENTS, manifest({"hostUsers": False}))
@@ -118,6 +118,7 @@ def test_a_wrong_name_of_veil_is_refused_on_a_gitsource() -> None:
         manifest({}, "StatefulSet", ordinals={"start": 0}, serviceName="web"),
         at(manifest({}), "spec template", {APPARMOR: "unconfined"}),
         with_metadata(manifest({}, "Pod"), {"generateName": "w", "selfLink": "/w"}),
+        with_metadata(a_claim(), HOLD),
         with_metadata(a_claim(), {"finalizers": ["kubernetes.io/pvc-protection"]}),
         with_metadata(service({}), {"finalizers": ["service.kubernetes.io/load-balancer-cleanup"]}),
         plain("Service", spec={"ports": [{"port": 80}], "clusterIP": "None", "clusterIPs": ["None"]}),
@@ -149,7 +150,6 @@ def beside(obj: Obj, path: str, **fields: object) -> Obj:
         (manifest({}, "DaemonSet", selector={"matchLables": {"app": "web"}}), "spec.selector is ignored"),
         (manifest({"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}), "dnsPolicy is ignored"),
         (at(manifest({}), "spec template", {"kubernetes.io/egress-bandwidth": "1M"}), "bandwidth"),
-        (with_metadata(plain("Secret"), {"ownerReferences": [{"name": "b"}]}), "delete this one yourself"),
     ],
 )
 def test_a_harmless_input_without_effect_is_named(obj: Obj, said: str) -> None:
@@ -205,5 +205,15 @@ def test_a_node_that_cannot_read_the_spec_judges_the_metadata(kind: str) -> None
     hidden = {WITHHELD: "template" if kind == "Workload" else "spec"}
     live = at(plain(kind, spec={}), "", hidden) | {"apiVersion": "veil.dev/v1alpha1"}
     assert check_metadata(at(copy.deepcopy(live), "", {"note": "a"}), live, form=None) == ()
-    with pytest.raises(ManifestInvalid, match="finalizers"):
-        check_metadata(with_metadata(live, HOLD), live, form=None)
+    with pytest.raises(ManifestInvalid, match="annotations"):
+        check_metadata(at(copy.deepcopy(live), "", {"note": 1}), live, form=None)
+
+
+@pytest.mark.parametrize("resource", [kind.resource for kind in KINDS if kind.refusal], ids=lambda one: one.kind)
+async def test_a_kind_that_needs_kubernetes_is_listed_empty_and_refused(client: ApiClient, resource: Resource) -> None:
+    assert resource.plural in [one["name"] for one in documents()[resource.prefix]["resources"]]
+    assert (await client.list(resource, "default"))["items"] == []
+    with pytest.raises(VeilError, match=f"{resource.kind} is not supported.*as a node"):
+        await client.create(resource, plain(resource.kind), "default")
+    with pytest.raises(NotFound):  # Helm removes a release that has failed
+        await client.delete(resource, "a", "default")

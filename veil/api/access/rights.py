@@ -45,7 +45,7 @@ def check_delete(caller: Caller, kind: Kind) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may delete objects of ``kind``."""
     if kind.restarts:
         check_asks(caller, "restart")
-    if kind.restarts or _is_off_chain(caller, kind):
+    if kind.restarts or kind.refusal or _is_off_chain(caller, kind):
         return
     _writable(kind)
     if kind.controllers_create and not caller.controllers:

@@ -22,6 +22,7 @@ from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
 from veil.objects import revisions
 from veil.objects.claims import views as claims
+from veil.objects.metadata.notes import for_clients
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
 from veil.rollout.work import ALL_SUCCEEDED
@@ -34,6 +35,10 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 
     The stored object is not changed. Credentials are for controllers only.
     """
+    return for_clients(_served(caller, kind, obj, store))
+
+
+def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
@@ -45,6 +50,8 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind is BARE_POD and (record := ended(obj)) is not None and desired_of(obj).is_over:
         phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
         return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
+    if kind is BARE_POD and obj["metadata"].get("deletionTimestamp") and not desired_of(obj).replicas:
+        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed"}}
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:

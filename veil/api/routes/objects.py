@@ -20,12 +20,14 @@ from veil.api.routes.pages import page_of
 from veil.api.routes.replies import SUCCESS, TARGET, not_allowed, reply
 from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.routes.subresources import Subresources
+from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget, is_true, parse_target
 from veil.api.verbs import Written
 from veil.client.answers import warning_header
 from veil.client.kinds import PODS
 from veil.client.requests import APPLY
 from veil.errors import InvalidInput
+from veil.objects.metadata.finalizers import is_waiting
 from veil.types import Obj
 
 EVICTING = ApiAction(verb="create", resource="pods", subresource="eviction")
@@ -50,6 +52,8 @@ class ObjectRoutes:
 
     async def _resource(self, request: web.Request) -> web.StreamResponse:
         target = request[TARGET] = self._meant(request, parse_target(request.url.raw_path))
+        if target.kind.refusal and request.method not in ("GET", "DELETE"):  # its body may be protobuf of an unknown type
+            raise Rejected(405, "MethodNotAllowed", target.kind.refusal)
         if (answer := await self._subresources.answer(request, target)) is not None:
             return answer
         match (request.method, bool(target.name)):
@@ -111,11 +115,14 @@ class ObjectRoutes:
             if dry_run != ["All"]:
                 raise InvalidInput(f'dryRun: {dry_run!r}: the only value is ["All"]')
             options = replace(options, dry_run=True)
-        options = replace(options, orphans=asks_to_orphan({**request.query, **asked}))
+        said = {**request.query, **asked}
+        options = replace(options, orphans=asks_to_orphan(said), foreground=said.get("propagationPolicy") == "Foreground")
         if target.name:
             last = await self._delete_one(target, options, asked)
             if target.kind.restarts:
                 return reply(last)
+            if target.kind.anchored and is_waiting(last) and self._caller.may(action_on(target, "get")):
+                return reply(served(self._caller, target.kind, last, self._sources.store))
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):
             metadata = obj["metadata"]

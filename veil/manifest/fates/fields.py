@@ -53,6 +53,11 @@ def _is_without_host_network(policy: Any, pod: Obj) -> bool:
     return policy != "ClusterFirstWithHostNet" or not pod.get("hostNetwork")
 
 
+NEEDS_KUBERNETES = (
+    "run the program that needs it in your own Kubernetes, which can drive Veil by a kubeconfig, or join Veil as a node"
+)
+"""The way out for what needs the whole API of Kubernetes."""
+
 _NO_API = "containers get no token for an API"
 _NO_PRIORITY = "Veil stops no pod to make room"
 _HOST_NAME = "the host name is the pod's name"
@@ -61,7 +66,6 @@ _OWN_PODS = "Veil counts the replicas of the workload, whatever their other labe
 _HISTORY = "a node keeps 10 revisions"
 
 _IGNORED: Mapping[str, tuple[Any, ...]] = {
-    "ObjectMeta.ownerReferences": ("Veil deletes no object together with its owner: delete this one yourself",),
     "DeploymentSpec.revisionHistoryLimit": (_HISTORY, (10,)),
     "DeploymentSpec.progressDeadlineSeconds": ("a rollout waits as long as it takes", (600,)),
     "DaemonSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
@@ -212,7 +216,7 @@ _REFUSED: Mapping[str, tuple[Any, ...]] = {
     "KeyToPath.user": (_FILE_OWNER,),
     "DownwardAPIVolumeFile.user": (_FILE_OWNER,),
     "DownwardAPIVolumeFile.resourceFieldRef": ("a program reads its own limits from its cgroup, or from a variable in env",),
-    "VolumeProjection.serviceAccountToken": (f"{_NO_API}: remove it, and put a credential into a Secret",),
+    "VolumeProjection.serviceAccountToken": (f"{_NO_API}: put a credential into a Secret, or {NEEDS_KUBERNETES}",),
     "VolumeProjection.clusterTrustBundle": ("put the certificates into a ConfigMap",),
     "VolumeProjection.podCertificate": ("put a certificate and its key into a Secret",),
     "PersistentVolumeClaimSpec.dataSource": (_EMPTY_AT_FIRST,),
@@ -236,7 +240,7 @@ _OF_OBJECTS = ("uid", "resourceVersion", "generation", "deletionTimestamp", "del
 
 _PARTLY: Mapping[str, tuple[Any, ...]] = {
     **{f"ObjectMeta.{name}": ("a template has only labels and annotations: remove it",) for name in _OF_OBJECTS},
-    "ObjectMeta.finalizers": ("no finalizer keeps a pod: remove it, and clean up in a preStop hook",),
+    "ObjectMeta.finalizers": ("no finalizer keeps the pod of a template: remove it, and clean up in a preStop hook",),
     "PodSpec.affinity": (
         "a pod of Kubernetes' kinds can require a nodeAffinity with In, NotIn, Exists and DoesNotExist, and a podAntiAffinity "
         "whose labelSelector names labels of these pods, by veil.dev/organisation, topology.kubernetes.io/region, "

@@ -1,4 +1,4 @@
-"""Warns of, or refuses, finalizers, labels and annotations that have an effect in Kubernetes and none here. Pure.
+"""Warns of, or refuses, labels and annotations that have an effect in Kubernetes and none here. Pure.
 
 :mod:`veil.manifest.own_names` judges the names below ``veil.dev/``, and :mod:`veil.manifest.network.exposure` those that limit
 who reaches a port.
@@ -22,7 +22,7 @@ FINALIZERS: Mapping[str, tuple[str, ...]] = {
     ),
     "Ingress": ("ingress.k8s.aws/resources", "networking.gke.io/ingress-finalizer-V2"),
 }
-"""Each kind may have these finalizers. Veil honours the first two. The others come with exports, and guard nothing here."""
+"""No client has to remove these finalizers. Veil removes the first two. The others come with exports, and guard nothing here."""
 
 
 class NameFate(NamedTuple):
@@ -76,11 +76,6 @@ _PATTERNS = [(one, re.compile("|".join(map(re.escape, one.names)).replace(r"\*",
 
 def fates_in(metadata: Obj, kind: str) -> Iterator[tuple[FieldPath, Fate]]:
     """Yields where the metadata of an object of ``kind`` asks for something that Veil does not do."""
-    listed = metadata.get("finalizers") or []
-    for name in listed if isinstance(listed, list) else [listed]:
-        if name not in FINALIZERS.get(kind, ()):
-            why = f"Veil would delete the object without waiting for {name}: remove it, and clean up before you delete the object"
-            yield ("finalizers",), Fate(_REFUSED, why)
     for part in ("labels", "annotations"):
         said = metadata.get(part)
         for name, value in said.items() if isinstance(said, dict) else ():

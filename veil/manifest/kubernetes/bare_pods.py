@@ -107,13 +107,14 @@ def pod_of(workload: Obj) -> Obj:
 def running(workload: Obj, pod: Obj) -> Obj:
     """Returns the ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
     written = pod_of(workload)
-    names = ("name", "uid", "annotations", "ownerReferences")
+    names = ("name", "uid", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
     own = {name: written["metadata"][name] for name in names if name in written["metadata"]}
     given = {name: value for name, value in pod["metadata"]["labels"].items() if name.startswith("veil.dev/")}
     own["labels"] = (written["metadata"].get("labels") or {}) | _labels_in(workload["spec"]["template"]) | given
     return {
         **pod,
-        "metadata": {name: value for name, value in pod["metadata"].items() if name != "ownerReferences"} | own,
+        "metadata": {name: value for name, value in pod["metadata"].items() if name not in ("ownerReferences", "finalizers")}
+        | own,
         "spec": {**written["spec"], "nodeName": pod["spec"]["nodeName"]},
     }
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.manifest.fates.fields import NEEDS_KUBERNETES
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import load
@@ -58,8 +59,9 @@ _INSTEAD = {
     "RuntimeClass": "leave it out: a pod's runtimeClassName names a class that nodes offer",
     **dict.fromkeys(
         ("CustomResourceDefinition", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
-        "Veil's API has no extensions: keep it and its operator in Kubernetes",
+        f"Veil's API has no extensions: {NEEDS_KUBERNETES}",
     ),
+    "Lease": f"each renewal would be a transaction: {NEEDS_KUBERNETES}",
 }
 """Kinds of Kubernetes that nobody writes here, and the way out."""
 
@@ -78,6 +80,11 @@ _INSTEAD |= {kind: f"leave it out: {why}" for kind, why in NEEDLESS.items()}
 
 REFUSED_KINDS = frozenset(_INSTEAD)
 """Kinds of Kubernetes that are known and not taken."""
+
+
+def refusal_of(kind: str) -> str:
+    """Returns the refusal of one of REFUSED_KINDS, with the way out."""
+    return f"{kind} is not supported: {_INSTEAD[kind]}"
 
 
 class GivenObject(NamedTuple):
@@ -228,7 +235,7 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
         yield located.error((), "is a compose file: `veil convert -f` converts it to manifests")
         return
     if isinstance(kind, str) and kind in _INSTEAD:
-        yield located.error(("kind",), f"{kind} is not supported: {_INSTEAD[kind]}")
+        yield located.error(("kind",), refusal_of(kind))
         return
     known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
     if isinstance(kind, str) and kind not in known and isinstance(version, str) and not version.startswith("veil.dev"):

@@ -19,6 +19,7 @@ from veil.manifest.kubernetes.pods import is_bare
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of
+from veil.objects.metadata.notes import following
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
@@ -332,11 +333,11 @@ class InstanceReports:
         return settled == len(mine)
 
     def _relabel(self, pod: Obj) -> None:
-        """Gives the Instance of a single Pod its present labels, so that watches of pods report their change."""
+        """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
         for obj in instances_of(self._store, object_id(*_key(pod))):
             labels = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]["labels"]
-            if labels != obj["metadata"].get("labels"):
-                self._store.put({**obj, "metadata": {**obj["metadata"], "labels": labels}})
+            if (marked := following({**obj, "metadata": {**obj["metadata"], "labels": labels}}, pod)) != obj:
+                self._store.put(marked)
 
     def _write_status(self, workload: Obj, status: Obj) -> Obj:
         self.is_writing_status = True

@@ -7,6 +7,7 @@ from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.overview.capability import OverviewCapability
+from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import make_cluster_state
@@ -32,6 +33,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     BackupCapability,
     AutoscalingCapability,
     SitesCapability,
+    OwnersCapability,
     SignInCapability,
     PoolsCapability,
     RenewalCapability,

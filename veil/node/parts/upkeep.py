@@ -22,6 +22,7 @@ from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
 from veil.objects.claims.writer import ClaimWriter
+from veil.objects.metadata.resealing import NotesResealing
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
@@ -39,6 +40,7 @@ class Upkeep:
     controllers: ControllersChild
     replication: Replication
     resealing: Resealing
+    notes: NotesResealing
     endings: Endings
     claims: ClaimWriter
     claim_places: ClaimPlaces
@@ -76,6 +78,14 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         ),
         resealing=Resealing(
             mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
+        ),
+        notes=NotesResealing(
+            peer=base.identity.peer_id,
+            projection=projection,
+            store=store,
+            contents=state.contents,
+            acting=acting,
+            annotate=writer.annotate,
         ),
         endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
         claims=claims,

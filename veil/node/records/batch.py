@@ -19,7 +19,7 @@ async def look_at(objects: Iterable[Obj], look: Callable[[Obj], Awaitable[None]]
 
 
 async def _look(obj: Obj, look: Callable[[Obj], Awaitable[None]], for_what: str) -> None:
-    name = f"{obj['kind']} {obj['metadata']['namespace']}/{obj['metadata']['name']}"
+    name = f"{obj['kind']} {obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
     try:
         await look(obj)
     except (Conflict, LimitExceeded, NotFound) as error:

@@ -12,7 +12,9 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import ORIGIN, PLACES, origin_text
 from veil.manifest.values.quantity import parse_bytes
 from veil.objects.contents import Contents
+from veil.objects.metadata.notes import notes_of
 from veil.objects.overtaking import despite_others
+from veil.objects.writer import ChainWriter
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -21,7 +23,7 @@ from veil.wire.objects import KINDS
 
 
 class Undeleting:
-    """Takes claims back. ``write`` anchors and stores a claim, and ``release`` ends a deletion that waits."""
+    """Takes claims back. ``write`` anchors and stores a claim."""
 
     def __init__(
         self,
@@ -30,13 +32,13 @@ class Undeleting:
         contents: Contents,
         *,
         write: Callable[[Obj], Awaitable[None]],
-        release: Callable[[Obj], Awaitable[None]],
+        writer: ChainWriter,
     ) -> None:
         self._store = store
         self._projection = projection
         self._contents = contents
         self._write = write
-        self._release = release
+        self._writer = writer
 
     async def undelete(self, namespace: str, name: str) -> Obj:
         """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
@@ -44,16 +46,24 @@ class Undeleting:
         if live is not None and is_terminating(live):
             if not live["spec"]:  # it could end the deletion, and not make the claim again
                 raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
-            await self._release(live)
+            if await self._writer.spare(live):
+                return self._store.get(KIND, namespace, name)
+            await self._writer.release(live)
             self._store.delete(KIND, namespace, name)
         is_written = await despite_others(partial(self._take_back, namespace, name))
         back = self._store.get(KIND, namespace, name)
         if live is None:
             if is_written and not is_made(back):
                 remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
-        elif notes := live["metadata"].get("annotations"):  # Helm knows its claims by them
-            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
+        elif is_terminating(live) and (annotations := notes_of(live).annotations):  # Helm knows its claims by them
+            await despite_others(partial(self._annotate, namespace, name, annotations))
         return self._store.get(KIND, namespace, name)
+
+    async def _annotate(self, namespace: str, name: str, annotations: dict[str, str]) -> None:
+        back = self._store.get(KIND, namespace, name)
+        metadata = back["metadata"] | {"annotations": back["metadata"].get("annotations", {}) | annotations}
+        back = self._store.put({**back, "metadata": metadata})
+        await self._writer.annotate(back, notes_of(back))
 
     async def _take_back(self, namespace: str, name: str) -> bool:
         """False if the claim has the data already. The home node may make the claim for its StatefulSet meanwhile."""

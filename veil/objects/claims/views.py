@@ -43,8 +43,7 @@ def ways_out(held: DeletedClaim) -> str:
 
 def as_read(claim: Obj, projection: Projection, *, deleting: bool, now: str) -> Obj:
     """Returns a claim as a node stores it: with what the chain says of its deletion, and of that of an earlier one."""
-    spared = {key: value for key, value in claim["metadata"].items() if not key.startswith("deletion")}
-    metadata = terminating(claim, now)["metadata"] if deleting else spared
+    metadata = terminating(claim, now)["metadata"] if deleting else claim["metadata"]
     status = {key: value for key, value in (claim.get("status") or {}).items() if key != _HELD}
     if held := awaited(claim, projection):
         said = {"reason": DATA_HELD, "message": ways_out(held), "lastTransitionTime": rfc3339(held.at_s)}

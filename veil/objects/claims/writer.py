@@ -62,8 +62,10 @@ class ClaimWriter:
         self._mesh = mesh
         self._acting = acting
         self.release = writer.release
+        self.annotate = writer.annotate
+        self.defer = writer.defer
         self.cordon = writer.cordon
-        self.undelete = Undeleting(store, projection, contents, write=self.write, release=self.release).undelete
+        self.undelete = Undeleting(store, projection, contents, write=self.write, writer=writer).undelete
 
     # writing
 

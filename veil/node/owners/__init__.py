@@ -1,0 +1,1 @@
+"""Deletes objects with their owners, and completes deletions that have waited."""

@@ -1,0 +1,21 @@
+"""The garbage collector joins the node here."""
+
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.node.loop import Periodic
+from veil.node.owners.collector import GarbageCollector
+from veil.node.parts.capability import Capability, CoreParts
+
+LOOK_S = 10.0
+REST_S = 0.2
+
+
+class OwnersCapability(Capability):
+    """Collects garbage where this node acts."""
+
+    def __init__(self, node: CoreParts) -> None:
+        state = node.state
+        self._collector = GarbageCollector(state.store, state.projection, node.upkeep.claims, acts=state.acting.acts)
+
+    def loops(self) -> list[Periodic]:
+        kinds = (*ANCHORED_KINDS, "Instance")
+        return [Periodic("owners", self._collector.sync, LOOK_S, rest_s=REST_S, needs_chain=True, woken_by_kinds=kinds)]

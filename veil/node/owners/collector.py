@@ -1,0 +1,94 @@
+"""The acting home node does the work of Kubernetes' garbage collector, within a namespace.
+
+https://kubernetes.io/docs/concepts/architecture/garbage-collection/
+It differs in one rule: an owner that never existed here counts as living, so an exported manifest loses nothing.
+"""
+
+from collections.abc import Callable
+from functools import cache, partial
+
+from msgspec.structs import replace
+
+from veil.api.ports import ObjectWriter
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.node.records.batch import look_at
+from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
+from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
+from veil.objects.metadata.owners import dependents_in, has_pods, is_gone, living, row_of
+from veil.store.envelopes import envelope_of
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Obj
+
+Dependents = Callable[[str], dict[str, list[Obj]] | None]
+
+
+class GarbageCollector:
+    """Deletes and releases dependents. ``acts`` says whether this node is in charge of a namespace."""
+
+    def __init__(self, store: ObjectStore, projection: Projection, writer: ObjectWriter, *, acts: Callable[[str], bool]) -> None:
+        self._store = store
+        self._projection = projection
+        self._writer = writer
+        self._acts = acts
+
+    async def sync(self) -> None:
+        """Takes one step for each object that has an owner or is being deleted."""
+        found = (one for kind in ANCHORED_KINDS for one in self._store.grouped(kind, _is_concerned).of(True))
+        mine = [one for one in found if self._acts(one["metadata"].get("namespace") or one["metadata"]["name"])]
+        dependents = cache(partial(dependents_in, store=self._store, projection=self._projection))
+        await look_at(mine, partial(self._look, dependents), for_what="its deletion")
+
+    async def _look(self, dependents: Dependents, obj: Obj) -> None:
+        row = row_of(obj, self._projection)
+        if row is None or row.deleting or row.generation != obj["metadata"]["generation"] or not (envelope := envelope_of(row)):
+            return
+        steering = envelope.steering
+        if steering.deleted_at and not (steering.held or steering.cascade):
+            await self._writer.delete(obj)
+        elif steering.cascade and self._is_through(obj, steering.cascade, dependents):
+            notes = notes_of(obj)
+            await self._writer.annotate(
+                obj, replace(notes, finalizers=[one for one in notes.finalizers if one != steering.cascade])
+            )
+        elif steering.owned and shown_digest(obj["metadata"]) == steering.notes:
+            await self._follow_owners(obj, dependents)
+
+    def _is_through(self, owner: Obj, cascade: str, dependents: Dependents) -> bool:
+        """True if no dependent holds the owner's deletion up."""
+        if (found := dependents(owner["metadata"]["namespace"])) is None:
+            return False
+        uid = owner["metadata"]["uid"]
+        if cascade == ORPHAN:
+            return all((row := row_of(one, self._projection)) is None or row.deleting for one in found.get(uid, ()))
+        return not has_pods(owner, self._store) and not any(_blocks(one, uid) for one in found.get(uid, ()))
+
+    async def _follow_owners(self, obj: Obj, dependents: Dependents) -> None:
+        notes, namespace = notes_of(obj), obj["metadata"]["namespace"]
+        leaving: dict[str, str] = {}
+        for uid, owner in notes.owners.items():
+            if is_gone(owner, namespace, self._projection):
+                leaving[uid] = ""
+            elif (envelope := living(owner, namespace, self._projection)) and envelope.steering.cascade:
+                leaving[uid] = envelope.steering.cascade
+        if not leaving:
+            return
+        references = [one for one in notes.references if uid_in(one) not in leaving]
+        if references or ORPHAN in leaving.values():
+            owners = {uid: owner for uid, owner in notes.owners.items() if uid not in leaving}
+            await self._writer.annotate(obj, replace(notes, references=references, owners=owners))
+        elif not obj["metadata"].get("deletionTimestamp"):
+            its = (dependents(namespace) or {}).get(obj["metadata"]["uid"], ())
+            may_be_circle = any(FOREGROUND in finalizers_of(one) for one in its)
+            if await self._writer.defer(obj, FOREGROUND if FOREGROUND in leaving.values() and not may_be_circle else "") is None:
+                await self._writer.delete(obj)
+
+
+def _blocks(dependent: Obj, owner_uid: str) -> bool:
+    notes = notes_of(dependent)
+    blocking = (notes.owners.get(uid_in(one)) for one in notes.references if one.get("blockOwnerDeletion"))
+    return any(owner is not None and owner.uid == owner_uid for owner in blocking)
+
+
+def _is_concerned(obj: Obj) -> bool | None:
+    return bool(obj["metadata"].get("ownerReferences") or obj["metadata"].get("deletionTimestamp")) or None

@@ -1,0 +1,62 @@
+"""Says which finalizers a deletion waits for, and shows an object that waits. Pure.
+
+The registry accepts no write to an object that it is deleting, and programs remove their finalizers one by one. So a deletion
+that waits is a mark in the envelope, and the registry deletes the object afterwards. It may then wait again, for a claim's
+programs or a GitSource's objects.
+"""
+
+from collections.abc import Iterable
+
+from veil.gitops.finalizer import FINALIZER
+from veil.manifest.fates.metadata import FINALIZERS
+from veil.manifest.withheld import WITHHELD
+from veil.types import Obj, rfc3339
+from veil.wire.steering import Steering
+
+ORPHAN, FOREGROUND = CASCADES = ("orphan", "foregroundDeletion")
+"""The acting home node removes these when it has released, or deleted, the object's dependents."""
+
+UNREAD = WITHHELD
+"""Stands for the finalizers that this node cannot read."""
+
+_BUILT_IN = frozenset(name for names in FINALIZERS.values() for name in names)
+
+
+def of_programs(finalizers: Iterable[str]) -> list[str]:
+    """Returns those that only a client removes."""
+    return [name for name in finalizers if name not in _BUILT_IN and name not in CASCADES]
+
+
+def cascade_in(finalizers: Iterable[str]) -> str:
+    """Returns what the finalizers ask for the object's dependents; empty for their deletion in the background."""
+    return next((name for name in CASCADES if name in finalizers), "")
+
+
+def finalizers_of(obj: Obj) -> list[str]:
+    """Returns the finalizers of a stored object. Releases before 0.8.0 stored any value there."""
+    listed = obj["metadata"].get("finalizers")
+    return [name for name in listed if isinstance(name, str)] if isinstance(listed, list) else []
+
+
+def is_waiting(obj: Obj) -> bool:
+    """True if the object was deleted, and waits for a client or for its dependents."""
+    return bool(obj["metadata"].get("deletionTimestamp")) and not _BUILT_IN.issuperset(finalizers_of(obj))
+
+
+def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_ending: bool) -> Obj:
+    """Returns ``metadata`` with what the envelope says of finalizers and deletion.
+
+    ``is_known``: this node knows the present notes. ``is_ending``: the registry is deleting the object.
+    """
+    names = [name for name in finalizers_of({"metadata": metadata}) if name != UNREAD]
+    if steering.held and not is_known:
+        names.append(UNREAD)
+    elif not steering.held and (steering.notes or steering.deleted_at):
+        names = [name for name in names if not of_programs([name])]
+    rest = {
+        key: value for key, value in metadata.items() if key != "finalizers" and (is_ending or not key.startswith("deletion"))
+    }
+    if steering.deleted_at:
+        names = [name for name in names if name not in (*CASCADES, FINALIZER)] + [steering.cascade] * bool(steering.cascade)
+        rest |= {"deletionTimestamp": rfc3339(steering.deleted_at), "deletionGracePeriodSeconds": 0}
+    return rest | ({"finalizers": names} if names else {})

@@ -1,0 +1,108 @@
+"""An object's notes are its annotations, finalizers and owner references, as one sealed part that the envelope names. Pure.
+
+A stored object says in one annotation, which no client sees, which notes it shows. So a node that wrote them knows them without
+a key, and annotations that only this node has stay when others' notes arrive.
+"""
+
+import msgspec
+
+from veil.gitops.finalizer import FINALIZER
+from veil.manifest.values.container_resources import RESERVED_ONLY
+from veil.manifest.withheld import WITHHELD
+from veil.objects.metadata.finalizers import finalizers_of
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
+from veil.types import Obj
+from veil.wire.objects import ObjectKind
+
+FIELDS = ("annotations", "finalizers", "ownerReferences")
+
+SHOWN_NOTES = "veil.dev/shown-notes"
+
+OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, SHOWN_NOTES)
+"""These say what this node knows of an object: it sets them, whatever a request says."""
+
+
+class Owner(msgspec.Struct, frozen=True):
+    """Names the object of the chain that an owner reference meant when it was written."""
+
+    kind: ObjectKind
+    name: str
+    uid: str
+    generation: int
+
+
+class Notes(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Holds the metadata that home nodes share."""
+
+    annotations: dict[str, str] = {}
+    finalizers: list[str] = []
+    references: list[Obj] = []
+    owners: dict[str, Owner] = {}
+    """By the uid in a reference. A reference without an entry names nothing that was ever here, and deletes nothing."""
+
+
+class _Shown(msgspec.Struct, frozen=True, omit_defaults=True):
+    digest: bytes = b""
+    annotations: list[str] = []
+    owners: dict[str, Owner] = {}
+
+
+def notes_of(obj: Obj) -> Notes:
+    """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
+    metadata = obj["metadata"]
+    listed, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
+    references = [one for one in listed if isinstance(one, dict)] if isinstance(listed, list) else []
+    return Notes(
+        annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},
+        finalizers=[name for name in finalizers_of(obj) if name != FINALIZER],
+        references=references,
+        owners={uid: owner for uid, owner in _shown(metadata).owners.items() if uid in map(uid_in, references)},
+    )
+
+
+def uid_in(reference: Obj) -> str:
+    return str(reference.get("uid", ""))
+
+
+def shown_digest(metadata: Obj) -> bytes:
+    """Returns the digest of the notes that ``metadata`` shows; empty if it shows only this node's."""
+    return _shown(metadata).digest
+
+
+def with_notes(metadata: Obj, notes: Notes, digest: bytes) -> Obj:
+    """Returns ``metadata`` with ``notes`` in place of those before. Annotations that were never shared stay."""
+    before = _shown(metadata)
+    if before.digest == digest:
+        return metadata
+    shared = {name: text for name, text in notes.annotations.items() if name not in OWN_ANNOTATIONS}
+    replaced = set(before.annotations)
+    local = {name: text for name, text in (metadata.get("annotations") or {}).items() if name not in replaced}
+    mark = msgspec.json.encode(_Shown(digest, sorted(shared), notes.owners), order="deterministic").decode()
+    finalizers = [*notes.finalizers, *(name for name in finalizers_of({"metadata": metadata}) if name == FINALIZER)]
+    fields = zip(FIELDS, (local | shared | {SHOWN_NOTES: mark}, finalizers, notes.references), strict=True)
+    return {key: value for key, value in metadata.items() if key not in FIELDS} | {key: value for key, value in fields if value}
+
+
+def for_clients(obj: Obj) -> Obj:
+    """Returns an object without the annotation that says which notes it shows."""
+    if SHOWN_NOTES not in (annotations := obj["metadata"].get("annotations") or {}):
+        return obj
+    rest = {name: text for name, text in annotations.items() if name != SHOWN_NOTES}
+    metadata = {key: value for key, value in obj["metadata"].items() if key != "annotations"}
+    return {**obj, "metadata": metadata | ({"annotations": rest} if rest else {})}
+
+
+def following(instance: Obj, pod: Obj) -> Obj:
+    """Returns the Instance of a single Pod, marked with the Pod's notes. Clients watch and compare the Instance's version."""
+    if not (mark := shown_digest(pod["metadata"]).hex() + pod["metadata"].get("deletionTimestamp", "")):
+        return instance
+    annotations = (instance["metadata"].get("annotations") or {}) | {SHOWN_NOTES: mark}
+    return {**instance, "metadata": {**instance["metadata"], "annotations": annotations}}
+
+
+def _shown(metadata: Obj) -> _Shown:
+    text = (metadata.get("annotations") or {}).get(SHOWN_NOTES)
+    try:
+        return msgspec.json.decode(str(text), type=_Shown) if text else _Shown()
+    except msgspec.DecodeError:
+        return _Shown()

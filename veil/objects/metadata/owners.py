@@ -1,0 +1,60 @@
+"""Says what has become of an owner, and which objects depend on one.
+
+The chain decides, because the store may not show an object yet. Whatever this node cannot tell counts as still there.
+"""
+
+from uuid import UUID
+
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.objects.claims.uses import instances_of
+from veil.objects.metadata.notes import Owner, notes_of, shown_digest
+from veil.rollout.instance import observed_of
+from veil.store.envelopes import envelope_of
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.store.rows import ObjectRow
+from veil.types import Obj, namespace_of
+from veil.wire.objects import KINDS, Envelope, namespace_id, object_id
+from veil.wire.policy import names_channel
+
+
+def row_of(obj: Obj, projection: Projection) -> ObjectRow | None:
+    """Returns what the chain has under a stored object's name."""
+    name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
+    return projection.object(
+        KINDS[obj["kind"]], object_id(name, "") if obj["kind"] == "Namespace" else object_id(namespace, name)
+    )
+
+
+def living(owner: Owner, namespace: str, projection: Projection) -> Envelope | None:
+    """Returns the owner's envelope while the chain has it."""
+    row = projection.object(KINDS[owner.kind], object_id(namespace, owner.name))
+    envelope = envelope_of(row) if row is not None else None
+    return envelope if envelope is not None and str(UUID(bytes=envelope.uid)) == owner.uid else None
+
+
+def is_gone(owner: Owner, namespace: str, projection: Projection) -> bool:
+    """True if the owner was deleted. Through a state channel, a dependent can arrive ahead of its owner."""
+    key = KINDS[owner.kind], object_id(namespace, owner.name)
+    if (row := projection.object(*key)) is not None:
+        return row.generation > owner.generation and envelope_of(row) is not None and not living(owner, namespace, projection)
+    return not names_channel(projection.policy()) or projection.last_generation(*key) >= owner.generation
+
+
+def dependents_in(namespace: str, store: ObjectStore, projection: Projection) -> dict[str, list[Obj]] | None:
+    """Returns a namespace's dependents by their owners' uids; None while this node does not know the owners of one."""
+    found: dict[str, list[Obj]] = {}
+    where = namespace_id(namespace)
+    for row in (row for kind in ANCHORED_KINDS for row in projection.objects(KINDS[kind])):
+        if namespace_of(row.object_id) == where and (envelope := envelope_of(row)) is not None and envelope.steering.owned:
+            obj = store.find(envelope.kind, namespace, envelope.name)
+            if obj is None or shown_digest(obj["metadata"]) != envelope.steering.notes:
+                return None
+            for uid in {owner.uid for owner in notes_of(obj).owners.values()} - {obj["metadata"]["uid"]}:
+                found.setdefault(uid, []).append(obj)
+    return found
+
+
+def has_pods(obj: Obj, store: ObjectStore) -> bool:
+    """True for a Workload with an Instance whose programs may still run."""
+    return obj["kind"] == "Workload" and not all(observed_of(one).has_ended for one in instances_of(obj, store))

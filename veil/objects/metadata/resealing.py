@@ -1,0 +1,59 @@
+"""Seals notes again when their namespace gets another home node."""
+
+import logging
+from collections.abc import Awaitable, Callable
+
+from veil.errors import VeilError
+from veil.homes.acting import ActingHome
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.objects.contents import Contents
+from veil.objects.metadata.notes import Notes, notes_of, shown_digest
+from veil.store.envelopes import envelope_of
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Digest, Obj, PeerId, namespace_of
+from veil.wire.objects import KINDS, Envelope
+
+log = logging.getLogger(__name__)
+
+
+class NotesResealing:
+    """Seals by the writer's ``annotate``, on the first home node that has the key; :meth:`sync` is level-triggered."""
+
+    def __init__(
+        self,
+        *,
+        peer: PeerId,
+        projection: Projection,
+        store: ObjectStore,
+        contents: Contents,
+        acting: ActingHome,
+        annotate: Callable[[Obj, Notes], Awaitable[Obj]],
+    ) -> None:
+        self._peer = peer
+        self._projection = projection
+        self._store = store
+        self._contents = contents
+        self._acting = acting
+        self._annotate = annotate
+        self._readers: dict[bytes, frozenset[PeerId]] = {}
+        """By the digest of each part that the last look found."""
+
+    async def sync(self) -> None:
+        """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
+        known, self._readers = self._readers, {}
+        for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
+            envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
+            if envelope is None or not (digest := Digest(envelope.steering.notes)) or self._peer not in homes:
+                continue
+            try:
+                readers = self._readers[digest] = known.get(digest) or await self._contents.readers(envelope, digest)
+                if not readers.issuperset(homes) and self._acting.among(one for one in homes if one in readers) == self._peer:
+                    await self._seal(envelope)
+            except VeilError as error:
+                log.info("the metadata of %s is not sealed to a new home node yet: %s", envelope.name, error.message)
+
+    async def _seal(self, envelope: Envelope) -> None:
+        live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
+        if live is not None and shown_digest(live["metadata"]) == envelope.steering.notes:
+            await self._annotate(live, notes_of(live))
