@@ -5,6 +5,7 @@ CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-c
 CONDA_kustomize := kustomize=5.8.1
 CONDA_minio := minio-server=2025.01.20.14.49.07
 CONDA_restic := restic=0.18.1
+CONDA_stern := stern=1.34.0
 DEB_apparmor_parser := apparmor
 DEB_dockerd := docker.io
 DEB_runsc := runsc
@@ -41,7 +42,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes $(foreach one,cosign kustomize minio restic,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes $(foreach one,cosign kustomize minio restic stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }
@@ -117,6 +118,16 @@ $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 		$(NPM_INSTALL)
 	@touch $@
 
+# Programs that drive Kubernetes, each with packages of its own.
+.setup/programs/%: tests/programs/%.txt | .setup/venv
+	@echo "==> $* in $@"
+	@$(BIN)/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
+	@touch $@
+
+.setup/programs/snakemake/wheels: .setup/programs/snakemake
+	@$(BIN)/pip download --quiet --disable-pip-version-check --no-deps --dest $@ $$(grep plugin-s3 tests/programs/snakemake.txt)
+	@touch $@
+
 # The OpenID provider that sign-in is tested with.
 .setup/oidc: tests/oidc/package.json tests/oidc/package-lock.json | .setup
 	@echo "==> oidc-provider in $@"
@@ -129,3 +140,8 @@ $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 	@command -v mvn >/dev/null || { echo "Maven is not installed, and it fetches Keycloak: apt install maven" >&2; exit 1; }
 	@mvn --quiet --batch-mode dependency:copy -Dartifact=$(MAVEN_keycloak) -DoutputDirectory=$@.new
 	@tar -xzf $@.new/*.tar.gz -C $@.new --strip-components 1 && rm $@.new/*.tar.gz && mv $@.new $@
+
+.setup/nextflow: tests/programs/pom.xml | .setup
+	@echo "==> Nextflow in $@"
+	@command -v mvn >/dev/null || { echo "Maven is not installed, and it fetches Nextflow: apt install maven" >&2; exit 1; }
+	@rm -rf $@ && mvn --quiet --batch-mode --file $< dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$@

@@ -47,6 +47,10 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
 
+PROGRAMS := $(patsubst tests/%.txt,.setup/%,$(wildcard tests/programs/*.txt)) .setup/programs/snakemake/wheels .setup/nextflow
+test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio ## Nextflow, Snakemake, Airflow, stern and Dask drive a cluster (ten minutes; Java, Maven; root)
+	@$(PYTEST) tests/programs
+
 test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
 	@$(PYTEST) -s tests/organisations/test_organisations.py
 

@@ -1,0 +1,39 @@
+"""One cluster for all programs, and a namespace for each test."""
+
+import tempfile
+from collections.abc import Iterator
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.cluster.dev_cluster import Cluster
+from tests.programs.desk import Desk
+
+_NUMBERS = count(1)
+
+
+@pytest.fixture(scope="session")
+def cluster() -> Iterator[Cluster]:
+    """Its nodes offer the directory `shared` beside the cluster's own, as a site offers its file server."""
+    with tempfile.TemporaryDirectory(prefix="veil-programs-") as directory:
+        made = Cluster(Path(directory, "c"), "containerd")
+        where = "--dir", str(made.directory)
+        (shared := Path(directory, "shared")).mkdir()
+        try:
+            made.veil("dev", "up", *where)
+            made.veil("dev", "stop", *where)
+            for settings in made.directory.glob("nodes/*/node.env"):
+                settings.write_text(f"{settings.read_text()}\nVEIL_HOST_PATHS={shared}\n")
+            made.veil("dev", "start", *where)
+            yield made
+        finally:
+            made.veil("dev", "down", *where)
+
+
+@pytest.fixture
+def desk(cluster: Cluster, tmp_path: Path) -> Iterator[Desk]:
+    made = Desk(cluster, tmp_path, f"program-{next(_NUMBERS)}")
+    yield made
+    print(made.run("kubectl", "get", "pods,jobs,events"))
+    made.run("kubectl", "delete", "workloads", "--all")
