@@ -8,7 +8,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.config import ENV_FILE, read_env_file, write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.nodes import start_containerd, start_node, wait_ready
-from veil.dev.up import SITE_PORTS, subnet_of
+from veil.dev.up import SITE_PORTS, pod_network_of, subnet_of
 from veil.identity import Identity, peer_id_text
 from veil.types import Address
 from veil.wire.nodes import prove_possession
@@ -23,6 +23,7 @@ async def add_node(layout: Layout) -> str:
         "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
         "VEIL_RUNC_ROOT": str(daemon.runc_root),
         "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
+        "VEIL_POD_NETWORK": str(pod_network_of(layout)),
         "VEIL_NETWORK_SUBNET": str(subnet_of(layout, len(record.nodes))),
         "VEIL_SITE_PORTS": ",".join(str(port + len(record.nodes)) for port in SITE_PORTS),
     }

@@ -440,7 +440,16 @@ class NodeSettings:
     )
     cni_plugins: Path = _setting("VEIL_CNI_PLUGINS", "where the CNI plugins are", Path, Path("/usr/lib/cni"))
     network_subnet: IPv4Network = _setting(
-        "VEIL_NETWORK_SUBNET", "IPv4 addresses of this node's containers", IPv4Network, IPv4Network("10.88.0.0/24")
+        "VEIL_NETWORK_SUBNET",
+        "IPv4 addresses of the containers' gateway, and of containers that get none of VEIL_POD_NETWORK",
+        IPv4Network,
+        IPv4Network("10.88.0.0/24"),
+    )
+    pod_network: IPv4Network | None = _setting(
+        "VEIL_POD_NETWORK",
+        f"a private /12, the same on all nodes, for Pod addresses that work across nodes; new nodes get {value.USUAL_POD_NETWORK}",
+        value.pod_network,
+        None,
     )
     network_allow: tuple[value.Destination, ...] = _setting(
         "VEIL_NETWORK_ALLOW",

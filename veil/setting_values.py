@@ -23,6 +23,11 @@ _RUNTIME_CLASS = re.compile(r"[a-z0-9]([-a-z0-9.]{0,53}[a-z0-9])?")
 
 PORT_MAX = 65535
 
+USUAL_POD_NETWORK = IPv4Network("10.48.0.0/12")
+"""The defaults of Docker, podman, Kubernetes and home routers are elsewhere. It has a /24 for each of 4,096 nodes."""
+
+_PRIVATE = tuple(map(IPv4Network, ("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12")))
+
 WEI_PER = {"ether": 10**18, "gwei": 10**9}
 
 _DESTINATION = re.compile(r"([0-9./]+)(?::(?:(tcp|udp):)?(\d+)(?:-(\d+))?)?")
@@ -172,6 +177,14 @@ def listen_address(text: str) -> tuple[str, int]:
     if not port.isdecimal() or int(port) > PORT_MAX:
         raise ValueError("must be host:port, for example 0.0.0.0:8443")
     return str(ip_address(host.removeprefix("[").removesuffix("]"))), int(port)
+
+
+def pod_network(text: str) -> IPv4Network:
+    """Returns a private network of the usual one's size."""
+    network = IPv4Network(text)
+    if network.prefixlen != USUAL_POD_NETWORK.prefixlen or not any(map(network.subnet_of, _PRIVATE)):
+        raise ValueError(f"must be a /{USUAL_POD_NETWORK.prefixlen} within one of {', '.join(map(str, _PRIVATE))}")
+    return network
 
 
 def destinations(text: str) -> tuple[Destination, ...]:

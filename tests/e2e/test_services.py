@@ -72,6 +72,8 @@ spec:
 """
 """Every rank waits for the name of rank 0 before it runs, also rank 0 itself."""
 
+ASK_AT = "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 {0} {1} | tail -1"
+
 ASK = (
     "address=$(nslookup -type=a {0}.default.veil.internal | grep -A1 Name: | tail -1 | cut -d' ' -f2); "
     "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 $address {1} | tail -1"
@@ -98,7 +100,7 @@ def examples(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     eventually(lambda: not (home / "proxy.pid").exists(), what="haproxy ends with its last site")
 
 
-def test_a_program_is_found_by_name_from_every_node(examples: Cluster, tmp_path: Path) -> None:
+def test_a_program_is_found_by_name_and_by_address_from_every_node(examples: Cluster, tmp_path: Path) -> None:
     def ready() -> dict[str, str]:
         """The node of each, once all are ready: one store, and a reader on each node."""
         found = {one["metadata"]["name"]: one.get("status", {}) for one in examples.get("instances")}
@@ -107,11 +109,13 @@ def test_a_program_is_found_by_name_from_every_node(examples: Cluster, tmp_path:
 
     readers = [name for name in eventually(ready, timeout_s=120, what="a store and three readers") if name.startswith("reader")]
 
-    def said(name: str, port: int) -> set[str]:
-        return {examples.veil("exec", one, "--", "/bin/sh", "-c", ASK.format(name, port)).stdout.strip() for one in readers}
+    def said(name: str, port: int, script: str = ASK) -> set[str]:
+        return {examples.veil("exec", one, "--", "/bin/sh", "-c", script.format(name, port)).stdout.strip() for one in readers}
 
     eventually(lambda: said("store", 8080) == {"stored"}, what="every reader reaches the store")
     eventually(lambda: said("front", 80) == {"stored"}, what="every reader reaches it by its Service")
+    (address,) = [one["status"]["podIP"] for one in examples.get("pods") if one["metadata"]["name"].startswith("store-")]
+    eventually(lambda: said(address, 8080, ASK_AT) == {"stored"}, what="every reader reaches it by its address")
     (tmp_path / "policy.yaml").write_text(CLOSED)
     policy = ["-f", str(tmp_path / "policy.yaml")]
     examples.veil("apply", *policy)

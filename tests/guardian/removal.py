@@ -36,7 +36,7 @@ NOWHERE = IPv4Network("192.0.2.0/24")
 
 _TABLE = re.compile(r"table inet (?P<table>(?P<bridge>veil[0-9a-f]{8})_[0-9a-f]+)")
 _PASSED = re.compile(r"-A FORWARD -s (\S+) -j ACCEPT")
-_MASQUERADED = re.compile(r"ip saddr (\S+) ip daddr != \1 masquerade")
+_GATEWAY = re.compile(r"ip daddr (\S+) .*dport 53 redirect")
 
 
 @dataclass(slots=True)
@@ -149,9 +149,10 @@ async def _remove_networks(known: Mapping[str, Path]) -> None:
         addresses = [IPv4Address(path.name) for path in (root / ADDRESSES / name).glob("*.*.*.*")]
         if name not in tables.keys() | links and not addresses:
             continue
-        masqueraded = _MASQUERADED.search(_said("nft", "list", "table", "inet", tables.get(name, "")))
+        if gateway := _GATEWAY.search(_said("nft", "list", "table", "inet", tables.get(name, ""))):
+            addresses = [IPv4Address(gateway[1])]
         own = [subnet for subnet in passed if any(address in subnet for address in addresses)]
-        subnet = IPv4Network(masqueraded[1]) if masqueraded else (own or [NOWHERE])[0]
+        subnet = (own or [NOWHERE])[0]
         with contextlib.suppress(VeilError):  # a plugin that cannot: the rest is tried
             await networks_in(root, subnet=subnet, plugins=PLUGINS).clear()
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from veil.agent.network.own_block import routes_into
 from veil.ceremony.keyplan import KeyPlan
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
@@ -25,6 +26,7 @@ from veil.dev.processes import is_alive, record_of
 from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid
 from veil.identity import Identity, peer_id_text
+from veil.outbound.routes import ROUTES
 from veil.runtime.images.busybox import build_busybox
 from veil.types import Address, Secret
 from veil.wire.dealers import ONE_DEALER
@@ -33,6 +35,8 @@ from veil.wire.objects import namespace_id
 from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 
 FUNDS_ETHER = 1000
+POD_NETWORKS = [*IPv4Network("10.128.0.0/9").subnets(new_prefix=12), *IPv4Network("100.64.0.0/11").subnets(new_prefix=12)]
+
 SUBNETS_FROM = 64
 """Containers of development clusters have addresses from 10.64.0.0 to 10.127.255.255."""
 
@@ -186,6 +190,12 @@ def subnet_of(layout: Layout, number: int) -> IPv4Network:
     return IPv4Network(f"10.{SUBNETS_FROM + first % SUBNETS_FROM}.{second}.0/24")
 
 
+def pod_network_of(layout: Layout) -> IPv4Network:
+    """Returns one of POD_NETWORKS by the cluster's directory, if possible one that no route of this machine leads into."""
+    free = [network for network in POD_NETWORKS if not routes_into(network, ROUTES)] or POD_NETWORKS
+    return max(free, key=lambda network: hashlib.sha256(f"{layout.root.resolve()} {network}".encode()).digest())
+
+
 def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _Member) -> None:
     settings = {
         "VEIL_NODE_NAME": member.name,
@@ -212,6 +222,7 @@ def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _M
             "VEIL_RUNC_ROOT": str(daemon.runc_root),
             "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
             "VEIL_NETWORK_SUBNET": str(subnet_of(layout, number)),
+            "VEIL_POD_NETWORK": str(pod_network_of(layout)),
             "VEIL_SERVICES_LISTEN": "127.0.0.1:0",
             "VEIL_SITE_PORTS": ",".join(str(port + number) for port in SITE_PORTS),
         }

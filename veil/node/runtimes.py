@@ -7,6 +7,7 @@ from pathlib import Path
 from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
+from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
@@ -170,11 +171,18 @@ def make_services(settings: NodeSettings, on_served: Callable[[], object]) -> Ca
         return None
     address, cgroup = str(gateway_of(settings.network_subnet)), f"{settings.cgroup_parent}/services"
     return CarrierSupervisor(
-        settings.directory, address=address, listen=settings.services_listen, cgroup=cgroup, on_served=on_served
+        settings.directory,
+        address=address,
+        listen=settings.services_listen,
+        cgroup=cgroup,
+        on_served=on_served,
+        pod_network=settings.pod_network,
     )
 
 
-def make_networks(settings: NodeSettings, services: CarrierSupervisor | None = None) -> Networks | RuntimeNetworks | None:
+def make_networks(
+    settings: NodeSettings, services: CarrierSupervisor | None = None, block_number: Callable[[], int | None] = lambda: None
+) -> Networks | RuntimeNetworks | None:
     """Returns what gives containers their networks; None for a runtime whose containers have the machine's.
 
     The Docker API takes no namespace: it makes its own.
@@ -193,6 +201,7 @@ def make_networks(settings: NodeSettings, services: CarrierSupervisor | None = N
         subnet=settings.network_subnet,
         plugins=settings.cni_plugins,
         allowed=settings.network_allow,
+        block=OwnBlock(settings.pod_network, block_number, settings.network_subnet) if settings.pod_network else None,
         tell=tell,
         policies=services.policies if services is not None else lambda namespace: FREE,
     )

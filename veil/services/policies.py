@@ -48,6 +48,10 @@ class Policies:
         """True if a home node says that ``peer`` runs the workload."""
         return peer in self._peers.get(workload, ())
 
+    def workloads_on(self, peer: PeerId) -> Iterable[str]:
+        """Returns the workloads that ``peer`` runs, by a home node's word."""
+        return (workload for workload, peers in self._peers.items() if peer in peers)
+
     def _rules(self, workload: str, said: Iterable[tuple[ReadPolicy, Rules]]) -> Rules:
         """One that is new, or was not read, waits for a home node's word."""
         if not self._policies:

@@ -123,6 +123,8 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     """NamespacePolicies; empty for none."""
     open: bool = False
     """True if its Instances reach each other at ports that they do not list."""
+    blocks: dict[str, bytes] = {}
+    """The other nodes that run it, by their blocks of the Pod network."""
 
 
 class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
@@ -199,6 +201,8 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     addresses: dict[str, str] = {}
     """The addresses of services, by ``namespace/name``, and of each of their replicas, by ``namespace/name/workload-replica``
     (:mod:`veil.services.addresses`)."""
+    pod_network: str = ""
+    """The range of all nodes' Pod addresses; empty for none."""
     gateway: GatewayState = msgspec.field(default_factory=GatewayState)
     """Empty on a machine."""
 

@@ -10,6 +10,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
@@ -62,12 +63,20 @@ class CarrierSupervisor:
     """
 
     def __init__(
-        self, directory: Path, *, address: str, listen: str, cgroup: str, on_served: Callable[[], object] = lambda: None
+        self,
+        directory: Path,
+        *,
+        address: str,
+        listen: str,
+        cgroup: str,
+        on_served: Callable[[], object] = lambda: None,
+        pod_network: IPv4Network | None = None,
     ) -> None:
         """``address`` is the node's end of each link, ``listen`` where other nodes connect.
 
         ``on_served`` is called, in whatever thread, when other Instances are here than before.
         """
+        self.pod_network = pod_network
         self._directory = directory
         self._file = StateFile(directory / STATE)
         self._arguments = [str(directory / STATE), str(directory / "peer.key"), address, listen]
@@ -184,7 +193,7 @@ class CarrierSupervisor:
         assert node is not None
         with self._lock:
             state = structs.replace(self._state, node=(node.pid, node.start_ticks), **changed)
-            state = structs.replace(state, addresses=self._addresses(state.services))
+            state = structs.replace(state, addresses=self._addresses(state.services), pod_network=str(self.pod_network or ""))
             if state != self._state or not self._is_written:
                 self._file.write(state)
                 self._state = state

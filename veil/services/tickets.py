@@ -4,10 +4,10 @@ from collections.abc import Callable, Collection
 
 from veil.errors import Forbidden
 from veil.identity import Identity
-from veil.types import ClusterId, NamespaceId, PeerId, namespace_of
-from veil.wire.codec import decode
-from veil.wire.peers.services import OPEN_MAX_BYTES, ServiceOpen, ServiceTicket
-from veil.wire.signed import Signed, open_signed, sign
+from veil.types import ClusterId, NamespaceId, PeerId
+from veil.wire.codec import decode, decode_one_of
+from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen, ServiceOpen, ServiceTicket
+from veil.wire.signed import Signed, open_signed, sign, verify_signature
 
 TICKET_S = 3600
 """How long a ticket holds at least: Instances reach each other for so long without any home node."""
@@ -33,7 +33,7 @@ def check(
     now_s: float,
     members: Collection[PeerId],
     homes: Callable[[NamespaceId], Collection[PeerId]],
-) -> tuple[PeerId, ServiceOpen]:
+) -> tuple[PeerId, ServiceOpen | AddressOpen]:
     """Returns the member that asks, which has a ticket of its own, and what it asks for.
 
     Raises Forbidden, SignatureInvalid, WireInvalid.
@@ -41,7 +41,9 @@ def check(
     ``homes`` gives the home nodes of a namespace, as this node's own reading of the chain has them.
     """
     signed = decode(data, Signed, max_bytes=OPEN_MAX_BYTES)
-    asked = open_signed(signed, cluster, ServiceOpen)
+    asked = decode_one_of(signed.body, ServiceOpen, AddressOpen)
+    assert isinstance(asked, ServiceOpen | AddressOpen)
+    verify_signature(signed.signature, cluster, asked, by=PeerId(signed.signer))
     ticket = open_signed(asked.ticket, cluster, ServiceTicket)
     if PeerId(signed.signer) not in members:
         raise Forbidden("the requesting node is not a member")
@@ -49,6 +51,6 @@ def check(
         raise Forbidden("it was signed for another node, or at another time")
     if PeerId(asked.ticket.signer) not in homes(ticket.namespace):
         raise Forbidden("the ticket's signer is not a home node of its namespace")
-    if ticket.peer != signed.signer or ticket.namespace != namespace_of(asked.object_id) or ticket.until_s < now_s:
+    if ticket.peer != signed.signer or ticket.namespace != asked.namespace or ticket.until_s < now_s:
         raise Forbidden("the ticket is for another node or namespace, or has expired")
     return PeerId(signed.signer), asked

@@ -38,6 +38,7 @@ from veil.store.rows import (
 )
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.store.tables import (
+    ADDRESS_BLOCKS,
     BEGUN,
     BLOCKS,
     COUNCIL,
@@ -408,6 +409,10 @@ class Projection:
 
     def node(self, peer: PeerId) -> NodeRow | None:
         return self.nodes().by_peer.get(peer)
+
+    def address_blocks(self) -> Mapping[PeerId, int]:
+        """Returns the number of each node's block of the Pod network (:mod:`veil.store.address_blocks`)."""
+        return self._once(ADDRESS_BLOCKS.name, "all", lambda: {row[1]: row[0] for row in self._tables.scan(ADDRESS_BLOCKS)})
 
     def organisation_of(self, account: Address) -> Address:
         """The account that stands for ``account`` wherever operators are counted."""

@@ -29,6 +29,8 @@ CREATE TABLE IF NOT EXISTS nodes (
     peer BLOB PRIMARY KEY, operator TEXT NOT NULL, status TEXT NOT NULL, proven INTEGER NOT NULL, info BLOB NOT NULL,
     down_incarnation INTEGER, registered_rv INTEGER NOT NULL, vouched BLOB NOT NULL, vouched_by TEXT NOT NULL,
     former BLOB NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS address_blocks (number INTEGER PRIMARY KEY, peer BLOB NOT NULL);
+CREATE INDEX IF NOT EXISTS address_blocks_by_peer ON address_blocks (peer);
 CREATE TABLE IF NOT EXISTS namespaces (
     namespace BLOB PRIMARY KEY, homes BLOB NOT NULL, decision_limit INTEGER NOT NULL,
     awaits_owner INTEGER NOT NULL) WITHOUT ROWID;

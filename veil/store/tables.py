@@ -41,6 +41,7 @@ _TEMPLATE = ("template_generation", "template_block", "template_block_hash")
 OBJECTS = Table("objects", _OBJECT + _TEMPLATE, 2)
 _NODE = ("peer", "operator", "status", "proven", "info", "down_incarnation", "registered_rv")
 NODES = Table("nodes", (*_NODE, "vouched", "vouched_by", "former"), 1)
+ADDRESS_BLOCKS = Table("address_blocks", ("number", "peer"), 1)
 NAMESPACES = Table("namespaces", ("namespace", "homes", "decision_limit", "awaits_owner"), 1)
 ORGANISATIONS = Table("organisations", ("account", "organisation"), 1)
 """An account without a row is its own organisation."""
@@ -78,7 +79,7 @@ TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS, ORGANISATION_RECORDS, COUNCIL)
 _OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
-TABLES = {table.name: table for table in (*_ALL, NOTICES)}
+TABLES = {table.name: table for table in (*_ALL, NOTICES, ADDRESS_BLOCKS)}
 
 _SELECT = {t.name: f"SELECT {', '.join(t.columns)} FROM {t.name}" for t in TABLES.values()}  # noqa: S608
 _FIND = {t.name: f"{_SELECT[t.name]} WHERE {t.where}" for t in TABLES.values()}

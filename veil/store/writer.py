@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from veil.errors import HeadMismatch
+from veil.store import address_blocks
 from veil.store.envelopes import leaves_data_behind
 from veil.store.lives import note_creation, note_policy
 from veil.store.rows import (
@@ -241,6 +242,7 @@ class Writer:
         if self._tables.read(NODES, row.peer) is None:
             self._begins(NODE, row.peer)
         self._tables.write(NODES, (row.peer, *state, row.vouched, row.vouched_by, former), block=self._block)
+        address_blocks.follow_node(self._tables, row.peer, row.status, self._block)
 
     def namespace(self, namespace: NamespaceId) -> NamespaceRow:
         row = self._tables.read(NAMESPACES, namespace)
@@ -328,6 +330,7 @@ class Writer:
         self._tables.write(POLICY, (1, policy), block=self._block)
         self._hourly = None
         note_policy(self._tables, policy, self._block)
+        address_blocks.follow_policy(self._tables, self._block)
         if names_channel(policy):
             self._tables.write(ENDED, (*CHANNEL_KNOWN, 0), block=self._block)
 

@@ -62,6 +62,7 @@ NAMED_ORGANISATIONS = ReleaseFeature((0, 8, 0))  # a workload names the organisa
 NAMESPACE_LIVES = ReleaseFeature((0, 8, 0))  # a namespace is told apart from a deleted one of its name
 NOTICES = ReleaseFeature((0, 8, 0))  # a weaker limit waits
 OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circuits, and need no compiled code in an epoch
+POD_ADDRESSES = ReleaseFeature((0, 8, 0))  # each node has a block of the Pod network
 ROLES = ReleaseFeature((0, 8, 0))  # nodes share their organisation's roles, and name the user of a session
 ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
 SINGLE_RUNS = ReleaseFeature((0, 8, 0))  # the committee remembers who held a replica that runs at most once

@@ -32,11 +32,13 @@ from tests.integration.agent.company import (
     run,
 )
 from tests.seeds import SEED
-from veil.agent.network.networks import Networks, networks_in
+from veil.agent.network.networks import Networks, bridge_name, networks_in
+from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.network_spec import Network
 from veil.errors import NotFound
 from veil.manifest.validation.validate import read
 from veil.mesh.interfaces import machine_addresses
+from veil.runtime.machine.cni import ADDRESSES
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT
 from veil.services.policies import FREE, Policies
@@ -70,12 +72,13 @@ class Node:
         self.policies: dict[str, Policies] = {}
         self.networks = self.new()
 
-    def new(self, allowed: str = "") -> Networks:
+    def new(self, allowed: str = "", block: OwnBlock | None = None) -> Networks:
         return networks_in(
             self.directory,
             subnet=SUBNET,
             plugins=PLUGINS,
             allowed=destinations(allowed),
+            block=block,
             policies=lambda namespace: self.policies.get(namespace, FREE),
         )
 
@@ -151,6 +154,39 @@ async def test_an_instance_reaches_its_namespace_and_the_internet_and_nothing_el
     tending = asyncio.create_task(node.networks.tend())
     await until(lambda: f"{SERVER}:80" in node.networks.refused("a-web"))
     tending.cancel()
+
+
+async def test_instances_keep_their_addresses_and_limits_when_the_node_gets_or_loses_a_block(node: Node) -> None:
+    run("iptables", "-P", "FORWARD", "DROP")  # as Docker does
+    node.networks = node.new(block=OwnBlock(IPv4Network("10.48.0.0/12"), lambda: 259, SUBNET))
+    new = await node.attach("a", "new", PortMapping(host_port=PORT + 1, container_port=80))
+    assert new.address == "10.49.3.2"
+    for networks in (node.networks, node.new()):
+        await networks.narrow()
+        assert reach(new.end, node.db.address, 80) == f"a/db {new.address}"
+        assert reach(node.db.end, new.address, 80) == f"a/new {node.db.address}"
+        assert reach(new.end, INTERNET, 80) == f"company {NODE}"
+        assert reach(node.lan.lan, NODE, PORT + 1) == f"a/new {ROUTER}"
+        assert reach(node.other.end, new.address, 80) == reach(node.other.end, "10.49.3.9", 80) == REFUSED
+    await node.narrow("{podSelector: {}, policyTypes: [Egress], egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0}}]}]}")
+    assert reach(node.db.end, new.address, 80) == REFUSED
+    await node.new().clear()
+    assert "10.49.3." not in run("iptables", "-S")
+
+
+async def test_a_full_block_leaves_the_nodes_own_subnet(node: Node) -> None:
+    for last in range(2, 255):
+        (node.directory / ADDRESSES / bridge_name(node.directory) / f"10.48.0.{last}").write_text("another")
+    node.networks = node.new(block=OwnBlock(IPv4Network("10.48.0.0/12"), lambda: 0, SUBNET))
+    assert reach((await node.attach("a", "new")).end, node.db.address, 80) == "a/db 10.88.0.5"
+
+
+async def test_an_allowed_machine_within_the_pod_network_is_still_reached(node: Node) -> None:
+    run("ip", "-n", node.lan.lan.namespace, "address", "add", "10.50.0.5/32", "dev", "lo")
+    node.networks = node.new("10.50.0.5:80", OwnBlock(IPv4Network("10.48.0.0/12"), lambda: 0, SUBNET))
+    await node.networks.narrow()
+    assert reach(node.web.end, "10.50.0.5", 80) == f"company {NODE}"
+    assert reach(node.other.end, "10.50.0.5", 80) == REFUSED
 
 
 async def test_a_published_port_is_all_that_others_reach(node: Node) -> None:

@@ -18,11 +18,14 @@ from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import at
 from veil.agent.network.firewall import Attached
 from veil.agent.network.networks import networks_in
+from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
+from veil.services.pod_addresses import block_at
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
+from veil.setting_values import USUAL_POD_NETWORK
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies
@@ -41,15 +44,17 @@ SECRET = b"nobody on the wire reads this"
 
 
 class Node:
-    """Its Instances have the same addresses as those of the others."""
+    """Its Instances have the same addresses as those of the others, until it is given the number of a ``block``."""
 
     def __init__(self, directory: Path, wire: Wire) -> None:
         directory.mkdir()
         self.directory, self.wire = directory, wire
         self.identity = Identity.generate()
         self.identity.save(directory / "peer.key")
-        self.supervisor = CarrierSupervisor(directory, address=GATEWAY, listen="", cgroup="")
-        self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
+        self.supervisor = CarrierSupervisor(directory, address=GATEWAY, listen="", cgroup="", pod_network=USUAL_POD_NETWORK)
+        self.block: int | None = None
+        own = OwnBlock(USUAL_POD_NETWORK, lambda: self.block, SUBNET)
+        self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell, block=own)
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def _tell(self, attached: "list[Attached]") -> None:
@@ -96,6 +101,7 @@ class Node:
         members: "list[Node] | None" = None,
         doors: "list[ServiceAddress] | None" = None,
         policies: NamespacePolicies | None = None,
+        is_open: bool = False,
     ) -> None:
         """What the node hears of home nodes and members. Replica n of db is on node n."""
         replicas = [Replica(node.identity.peer_id, 1, number) for number, node in enumerate(nodes)]
@@ -104,10 +110,13 @@ class Node:
         db = Service(namespace="team-a", name="db", ports=(PORT, ECHO), udp_ports=(ASKED,), workloads=(behind,), entrance=True)
         read = encode(policies) if policies is not None else b""
         ticket = encode(give(homes, CLUSTER, DB[:16], self.identity.peer_id, time.time()))
+        blocks = {str(block_at(USUAL_POD_NETWORK, node.block)): node.identity.peer_id for node in nodes if node.block is not None}
         self.supervisor.learn(
             cluster=CLUSTER,
             members=[node.identity.peer_id for node in members or nodes],
-            spaces=[Space(name="team-a", id=DB[:16], homes=(HOME.peer_id,), ticket=ticket, policies=read)],
+            spaces=[
+                Space(name="team-a", id=DB[:16], homes=(HOME.peer_id,), ticket=ticket, policies=read, open=is_open, blocks=blocks)
+            ],
             services=[db],
             peer_addresses=[node.door() for node in nodes] if doors is None else doors,
         )

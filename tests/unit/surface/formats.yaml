@@ -307,6 +307,7 @@ messages:
     veil/service-ticket.1: "8abd1ac"
     veil/services-answer.2: "76dbfc1"
     veil/services-patch.1: "0.8.0"
+    veil/address-open.1: "0.8.0"
     veil/patch.1: "0.8.0"
     veil/patch-step.1: "0.8.0"
     veil/named-service.2: "76dbfc1"

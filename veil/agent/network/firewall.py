@@ -53,6 +53,16 @@ class Attached:
         return self.names[1] if self.names[1:] else ""
 
 
+@dataclass(frozen=True, slots=True)
+class PodRanges:
+    """The Pod ``network`` of all nodes, if the operator names one, and the ``blocks`` of this node's Instances."""
+
+    network: IPv4Network | None = None
+    blocks: tuple[IPv4Network, ...] = ()
+
+
+NO_POD_RANGES = PodRanges()
+
 RULES = Template("""\
 set links { type ifname; $links }
 set closed { type ipv4_addr; flags interval; $closed }
@@ -75,8 +85,8 @@ chain forward {
   type filter hook forward priority filter - 10; policy accept;
   iifname @links goto leaving
   oifname @links goto arriving
-  ip saddr $subnet iifname != "$bridge" drop      # iptables lets these addresses pass, and here they are nobody's
-  ip daddr $subnet oifname != "$bridge" drop
+  ip saddr $subnets iifname != "$bridge" drop      # iptables lets these addresses pass, and here they are nobody's
+  ip daddr $subnets oifname != "$bridge" drop
 }
 chain leaving {
   ct direction reply accept
@@ -84,7 +94,7 @@ chain leaving {
   ip saddr vmap @narrow_leaving
   ip daddr vmap @narrow_entering
   ip saddr vmap @neighbours
-  ip daddr $subnet goto refuse                    # all others, by their published ports too
+  ip daddr $subnets goto refuse                    # all others, by their published ports too
   ip saddr @own jump allowed
   ip daddr @closed goto refuse
 }
@@ -125,11 +135,15 @@ chain refuse {
 chain published {
 $published
 }
+chain other_nodes {
+$other_nodes
+}
 chain from_outside {
   type nat hook prerouting priority dstnat; policy accept;
   iifname @links ip daddr $gateway meta l4proto { tcp, udp } th dport 53 redirect to :$names_port
   iifname @links ip daddr $services meta l4proto { tcp, udp } redirect to :$services_port
   fib daddr type local jump published
+  iifname @links fib daddr type != local jump other_nodes
 }
 chain from_node {
   type nat hook output priority -100; policy accept;
@@ -137,8 +151,8 @@ chain from_node {
 }
 chain way_out {
   type nat hook postrouting priority srcnat; policy accept;
-  ip saddr $subnet ip daddr != $subnet masquerade
-  ip saddr { $subnet, 127.0.0.0/8 } ip daddr $subnet ct status dnat masquerade  # who asks itself, and who asks 127.0.0.1
+  ip saddr $subnets ip daddr != $subnets masquerade
+  ip saddr { $listed, 127.0.0.0/8 } ip daddr $subnets ct status dnat masquerade  # who asks itself, and who asks 127.0.0.1
 }
 """)
 
@@ -148,6 +162,7 @@ def rules(
     *,
     subnet: IPv4Network,
     bridge: str,
+    pods: PodRanges = NO_POD_RANGES,
     lans: Iterable[IPv4Network] = (),
     allowed: Iterable[Destination] = (),
     policies: Mapping[str, Policies] | None = None,
@@ -167,11 +182,14 @@ def rules(
     workloads: dict[str, dict[str, list[IPv4Address]]] = {}
     for one in everyone:
         workloads.setdefault(one.namespace, {}).setdefault(one.workload, []).append(one.address)
-    narrow = narrowed(workloads, policies or {}, subnet, {one.namespace for one in everyone if one.own})
+    subnets, allowed = [*collapse_addresses([subnet, *pods.blocks])], [*allowed]
+    narrow = narrowed(workloads, policies or {}, subnets, {one.namespace for one in everyone if one.own})
     on_closed(narrow.closed)
-    closed = collapse_addresses([*CLOSED, subnet, *filter(is_lan, lans)])
+    closed = collapse_addresses([*CLOSED, *subnets, *filter(is_lan, lans)])
     return RULES.substitute(
-        subnet=subnet,
+        subnets=_set(subnets),
+        listed=", ".join(map(str, subnets)),
+        other_nodes="\n".join(_to_other_nodes(pods.network, subnets, allowed)) if pods.network else "",
         bridge=bridge,
         links=_elements(f'"{one.interface}"' for one in everyone if one.interface),
         closed=_elements(closed),
@@ -190,6 +208,12 @@ def rules(
         published="\n".join(_publish(everyone)),
         refused=REFUSED,
     )
+
+
+def _to_other_nodes(network: IPv4Network, subnets: Iterable[IPv4Network], allowed: Iterable[Destination]) -> Iterator[str]:
+    """Leads the Pod network into the carrier, apart from machines in it that the operator has opened to its own namespaces."""
+    yield from (f"  ip saddr @own {_allow(to).strip()}" for to in allowed if to.network.subnet_of(network))
+    yield f"  ip daddr {network} ip daddr != {_set(subnets)} meta l4proto {{ tcp, udp }} redirect to :{SERVICES_PORT}"
 
 
 def _limited(everyone: Iterable[Attached], workloads: Mapping[str, Members]) -> Iterator[LimitedLink]:

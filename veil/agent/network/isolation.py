@@ -5,14 +5,18 @@ import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Network
+from pathlib import Path
 from typing import NamedTuple
 
-from veil.agent.network.firewall import REFUSED, Attached, rules
+from veil.agent.network.firewall import REFUSED, Attached, PodRanges, rules
+from veil.agent.network.own_block import OwnBlock
+from veil.durable import replacing
 from veil.errors import NotFound, VeilError
 from veil.outbound.routes import ROUTES, routes
 from veil.runtime.machine.forwarding import answer_for_others, let_pass, let_pass_no_more
 from veil.runtime.machine.nft import FirewallTable, Removals
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
+from veil.services.pod_addresses import block_around
 from veil.services.policies import Policies
 from veil.setting_values import Destination
 
@@ -25,6 +29,9 @@ machine."""
 
 OWN_PORTS = (NAMES_PORT, SERVICES_PORT)
 """Instances ask for names and connect to services at these ports of the machine."""
+
+PASSING = "passing-blocks"
+"""This file lists the blocks that the node has opened in other programs' firewalls, so that it can close them again."""
 
 
 class RefusedConnection(NamedTuple):
@@ -42,7 +49,13 @@ class Isolation:
     ``name`` is that of the node's bridge; ``allowed`` is what its operator's own namespaces may reach besides.
     """
 
-    def __init__(self, *, name: str, subnet: IPv4Network, allowed: Iterable[Destination] = ()) -> None:
+    def __init__(
+        self, root: Path, *, name: str, subnet: IPv4Network, allowed: Iterable[Destination] = (), block: OwnBlock | None = None
+    ) -> None:
+        self._block = block
+        self._record = root / PASSING
+        self._passing: tuple[IPv4Network, ...] | None = None
+        self._changing = asyncio.Lock()
         self._name = name
         self._subnet = subnet
         self._allowed = tuple(allowed)
@@ -58,22 +71,59 @@ class Isolation:
 
         Raises NotFound without nft, ContainerFailed.
         """
-        text = await asyncio.to_thread(self._text, [*attached], policies or {})
+        everyone = [*attached]
+        pods = self._ranges(everyone)
+        text = await asyncio.to_thread(self._text, everyone, policies or {}, pods)
         try:
             is_new = await self._table.put(text)
         except VeilError as error:
             self.works, self.problem = False, error
             raise
         self.works, self.problem = True, None
+        if pods.blocks != self._passing:
+            await self._pass_only(pods.blocks)
         return is_new
 
-    def _text(self, attached: Iterable[Attached], policies: Mapping[str, Policies]) -> str:
+    def _ranges(self, attached: Iterable[Attached]) -> PodRanges:
+        """An Instance keeps its address for life, also if the node has another block by then, or none."""
+        own = self._block.find() if self._block else None
+        blocks = {own} if own else set()
+        for one in attached:
+            if not any(one.address in known for known in (self._subnet, *blocks)):
+                blocks.add(block_around(one.address))
+        return PodRanges(self._block.network if self._block else None, tuple(sorted(blocks)))
+
+    async def _pass_only(self, blocks: tuple[IPv4Network, ...]) -> None:
+        async with self._changing:
+            before = await asyncio.to_thread(self._swap_record, blocks)
+            for block in before.union(self._passing or ()) - {self._subnet, *blocks}:
+                await let_pass_no_more(block, OWN_PORTS)
+            for block in blocks:
+                await let_pass(block, OWN_PORTS)
+            self._passing = blocks
+
+    def _swap_record(self, blocks: tuple[IPv4Network, ...]) -> set[IPv4Network]:
+        """Records ``blocks``, and returns those of before. A full disk must not keep Instances from their rules."""
+        before: set[IPv4Network] = set()
+        with contextlib.suppress(OSError, ValueError):
+            before = set(map(IPv4Network, self._record.read_text().split()))
+        if before != set(blocks):
+            try:
+                self._record.parent.mkdir(parents=True, exist_ok=True)
+                with replacing(self._record) as file:
+                    file.write(" ".join(map(str, blocks)).encode())
+            except OSError as error:
+                log.warning("cannot write %s: %s", self._record, error.strerror)
+        return before
+
+    def _text(self, attached: Iterable[Attached], policies: Mapping[str, Policies], pods: PodRanges) -> str:
         direct = [route.to for route in routes(ROUTES.read_text()) if route.direct]
         return rules(
             attached,
             subnet=self._subnet,
             bridge=self._name,
-            lans=[network for network in direct if not network.subnet_of(self._subnet)],
+            pods=pods,
+            lans=[network for network in direct if not any(map(network.subnet_of, (self._subnet, *pods.blocks)))],
             allowed=self._allowed,
             policies=policies,
             on_closed=self._tell_closed,
@@ -96,11 +146,14 @@ class Isolation:
 
     async def let_pass(self) -> None:
         """Sees that no other program's rules keep back what these let through."""
-        await let_pass(self._subnet, OWN_PORTS)
+        async with self._changing:
+            for subnet in (self._subnet, *(self._passing or ())):
+                await let_pass(subnet, OWN_PORTS)
         answer_for_others(self._name)  # who is still on the bridge finds neighbours that have a link
 
     async def remove(self) -> None:
         """Removes all of the node's rules. Without nft there is none. Raises ContainerFailed."""
+        await self._pass_only(())
         await let_pass_no_more(self._subnet, OWN_PORTS)
         with contextlib.suppress(NotFound):
             await self._table.remove()

@@ -26,6 +26,7 @@ import msgspec
 
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.isolation import Isolation
+from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.addresses import Addresses
 from veil.agent.plan.network_spec import ALIASES, HOSTS, NAMESPACE, RESOLV, Network
 from veil.agent.plan.resolvers import names_conf, resolv_conf
@@ -99,6 +100,7 @@ def networks_in(
     subnet: IPv4Network,
     plugins: Path,
     allowed: Iterable[Destination] = (),
+    block: OwnBlock | None = None,
     tell: Callable[[Sequence[Attached]], None] = lambda attached: None,
     policies: Callable[[str], Policies] = lambda namespace: FREE,
 ) -> "Networks":
@@ -107,10 +109,11 @@ def networks_in(
     ``tell`` hears who is attached, before a new one starts. ``policies`` gives those of a namespace, as they are known now.
     """
     name = bridge_name(root)
+    leases = cni.leases_in(root, name=name, subnet=subnet)
     ways = Ways(
-        links=Links(cni.leases_in(root, name=name, subnet=subnet), subnet=subnet, gateway=gateway_of(subnet)),
+        links=Links(leases, subnet=subnet, gateway=gateway_of(subnet), block=block.find if block else lambda: None),
         bridge=cni.bridge(root, name=name, subnet=subnet, plugins=plugins),
-        isolation=Isolation(name=name, subnet=subnet, allowed=allowed),
+        isolation=Isolation(root, name=name, subnet=subnet, allowed=allowed, block=block),
         name=name,
         gateway=gateway_of(subnet),
     )

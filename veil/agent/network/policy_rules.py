@@ -6,7 +6,7 @@ go on to where it would have been judged without policies; what none of them let
 What others have written is here as addresses, numbers and members of a Literal alone. So no word of theirs is in the rules.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
@@ -44,9 +44,9 @@ class _Chain(NamedTuple):
 
 
 def narrowed(
-    spaces: Mapping[str, Members], policies: Mapping[str, Policies], subnet: IPv4Network, own: Collection[str] = ()
+    spaces: Mapping[str, Members], policies: Mapping[str, Policies], subnets: Sequence[IPv4Network], own: Collection[str] = ()
 ) -> Narrowed:
-    """Returns chains for all workloads that are narrowed. ``subnet`` has all Instances.
+    """Returns chains for all workloads that are narrowed. ``subnets`` have all Instances.
 
     The operator's ``own`` namespaces come first where there is no room for the rules of all, then those with few rules.
     """
@@ -54,13 +54,13 @@ def narrowed(
     needs: dict[str, int] = {}
     for namespace in (name for name in spaces if policies.get(name)):
         try:
-            made[namespace], needs[namespace] = _read(spaces[namespace], policies[namespace], subnet)
+            made[namespace], needs[namespace] = _read(spaces[namespace], policies[namespace], subnets)
         except LimitExceeded:
             needs[namespace] = RULES_MAX + 1
     room, closed = RULES_MAX, []
     for namespace in sorted(needs, key=lambda name: (name not in own, needs[name], name)):
         if needs[namespace] > room:
-            made[namespace], _ = _read(spaces[namespace], SHUT, subnet)
+            made[namespace], _ = _read(spaces[namespace], SHUT, subnets)
             closed.append(namespace)
         else:
             room -= needs[namespace]
@@ -81,7 +81,7 @@ def _written(chains: Iterable[_Chain], closed: Iterable[str]) -> Narrowed:
     return Narrowed("\n".join(texts), tuple(leaving), tuple(entering), tuple(closed))
 
 
-def _read(members: Members, policies: Policies, subnet: IPv4Network) -> tuple[list[_Chain], int]:
+def _read(members: Members, policies: Policies, subnets: Sequence[IPv4Network]) -> tuple[list[_Chain], int]:
     """The chains of one namespace, and for how many rules they count. Raises LimitExceeded past RULES_MAX."""
     chains: list[_Chain] = []
     count = 0
@@ -90,7 +90,7 @@ def _read(members: Members, policies: Policies, subnet: IPv4Network) -> tuple[li
             if rules is None:
                 continue
             lines: dict[str, None] = {}
-            for line, addresses in _lines(rules, "daddr" if is_leaving else "saddr", members, subnet):
+            for line, addresses in _lines(rules, "daddr" if is_leaving else "saddr", members, subnets):
                 if line not in lines:
                     lines[line] = None
                     count += 1 + addresses // ADDRESSES_A_RULE
@@ -100,10 +100,10 @@ def _read(members: Members, policies: Policies, subnet: IPv4Network) -> tuple[li
     return chains, count
 
 
-def _lines(rules: Rules, side: str, members: Members, subnet: IPv4Network) -> Iterator[tuple[str, int]]:
+def _lines(rules: Rules, side: str, members: Members, subnets: Sequence[IPv4Network]) -> Iterator[tuple[str, int]]:
     """Each with how many addresses it has. ``side`` is the other end's address in a packet."""
     for rule in rules or ():
-        for other, addresses in _others(rule, side, members, subnet):
+        for other, addresses in _others(rule, side, members, subnets):
             if not rule.ports:
                 yield f"{other}return", addresses
             for protocol in ("TCP", "UDP"):
@@ -114,7 +114,7 @@ def _lines(rules: Rules, side: str, members: Members, subnet: IPv4Network) -> It
                     )
 
 
-def _others(rule: PolicyRule, side: str, members: Members, subnet: IPv4Network) -> Iterator[tuple[str, int]]:
+def _others(rule: PolicyRule, side: str, members: Members, subnets: Sequence[IPv4Network]) -> Iterator[tuple[str, int]]:
     """Yields the matches for who may be the other end, each with its count of addresses."""
     if rule.anybody:
         yield "", 0
@@ -122,16 +122,16 @@ def _others(rule: PolicyRule, side: str, members: Members, subnet: IPv4Network) 
     named = members if rule.workloads is None else members.keys() & {*rule.workloads}
     if addresses := sorted(address for name in named for address in members[name]):
         yield f"ip {side} {{ {', '.join(map(str, addresses))} }} ", len(addresses)
-    if ranges := _outside(rule.networks, subnet):
+    if ranges := _outside(rule.networks, subnets):
         yield f"ip {side} {{ {', '.join(f'{IPv4Address(first)}-{IPv4Address(last)}' for first, last in ranges)} }} ", len(ranges)
 
 
-def _outside(networks: Iterable[OutsideNetwork], subnet: IPv4Network) -> list[tuple[int, int]]:
-    """The addresses that are in one of them and in no Instance's ``subnet``, as ranges that do not meet."""
+def _outside(networks: Iterable[OutsideNetwork], subnets: Sequence[IPv4Network]) -> list[tuple[int, int]]:
+    """The addresses that are in one of them and in no Instance's ``subnets``, as ranges that do not meet."""
     found: list[tuple[int, int]] = []
     for one in networks:
         first, end = _range(one.network)
-        for without in _joined(map(_range, (subnet, *one.without))):
+        for without in _joined(map(_range, (*subnets, *one.without))):
             if without[0] > first:
                 found.append((first, min(end, without[0] - 1)))
             first = max(first, without[1] + 1)

@@ -8,6 +8,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from veil.agent.network.networks import bridge_name, interfaces
+from veil.agent.network.own_block import routes_into
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import NodeSettings
 from veil.outbound.routes import ROUTES, routes
@@ -23,9 +24,11 @@ def free_subnet(table: Path = ROUTES) -> IPv4Network:
 
 
 def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResult]:
-    """Yields the check of the routes, or none for a runtime that makes its networks itself."""
+    """Yields the checks of the routes, or none for a runtime that makes its networks itself."""
     if settings.runtime != "containerd" or not table.exists():
         return
+    if settings.pod_network is not None:
+        yield _pod_network(settings.pod_network, settings.network_subnet, table)
     root, subnet, there = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]
     own, bridge = interfaces(root), bridge_name(root)
     found = [route for route in there if route.interface not in own and route.to.overlaps(subnet)]
@@ -40,4 +43,17 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
         "drain the node, set VEIL_NETWORK_SUBNET to an unused range, "
         + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in there) else "")
         + "start it again",
+    )
+
+
+def _pod_network(network: IPv4Network, subnet: IPv4Network, table: Path) -> CheckResult:
+    others = [f"{route.to} ({route.interface})" for route in routes_into(network, table)]
+    others += ["VEIL_NETWORK_SUBNET"] if subnet.overlaps(network) else []
+    if not others:
+        return CheckResult("pod network", Level.OK, f"{network} overlaps with no other route of this machine")
+    return CheckResult(
+        "pod network",
+        Level.WARN,
+        f"{network} overlaps with {', '.join(others)}: if this node's block lies there, other nodes reach its Pods by name only",
+        "set VEIL_POD_NETWORK to one unused /12 on all nodes, and restart them",
     )

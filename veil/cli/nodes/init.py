@@ -82,9 +82,11 @@ def init(
 def first_settings(address: str | None) -> dict[str, str]:
     """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
     from veil.cli.diagnosis.route_checks import free_subnet
+    from veil.setting_values import USUAL_POD_NETWORK
 
     return {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
+        "VEIL_POD_NETWORK": str(USUAL_POD_NETWORK),
         "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
         "VEIL_STRANGERS_AS_ROOT": "no",
         **_addresses(address),

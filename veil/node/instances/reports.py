@@ -31,7 +31,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Clock, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
+from veil.types import Clock, Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.containers import ContainerReport
@@ -75,6 +75,7 @@ class InstanceReports:
         self._silent_s = SILENT_RENEWALS * settings.renew_s
         self._heard_s: dict[tuple[str, str], float] = {}
         self._said: dict[ObjectId, dict[tuple[int, int], Said]] = {}
+        self._runners: dict[NamespaceId, Counter[PeerId]] = {}
         self._held: dict[PeerId, Counter[ObjectId]] = {}
         """How many replicas of each workload each node holds, by ``_said``."""
         self._subscribers: list[Callable[[ObjectId], None]] = []
@@ -157,12 +158,25 @@ class InstanceReports:
                 held[of] += step
                 if not held[of]:
                     del held[of]
+                self._count_runner(namespace_of(of), PeerId(which[1].leaf.peer), step)
         for callback in self._subscribers if said != before else ():
             callback(of)
 
     def subscribe(self, callback: Callable[[ObjectId], None]) -> None:
         """Has ``callback`` (quick, raises nothing) called with a workload whenever something else is said of its replicas."""
         self._subscribers.append(callback)
+
+    def _count_runner(self, namespace: NamespaceId, peer: PeerId, step: int) -> None:
+        runners = self._runners.setdefault(namespace, Counter())
+        runners[peer] += step
+        if not runners[peer]:
+            del runners[peer]
+        if not runners:
+            del self._runners[namespace]
+
+    def runners_of(self, namespace: NamespaceId) -> Iterable[PeerId]:
+        """Returns the nodes that hold a replica of the namespace, as far as winners have said."""
+        return self._runners.get(namespace, ())
 
     def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
         """Returns the workloads of which ``peer`` holds a replica, as far as winners have said."""

@@ -70,7 +70,7 @@ class MachineHosting:
         self.meter = Measuring(runtime, base.clock, settings.name)
         self.builds = Builds(runtime, registries_of(settings))
         self.services = make_services(settings, circles.services_waker())
-        networks = make_networks(settings, self.services)
+        networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(base.identity.peer_id))
         facts = facts_of(state.view, state.viewpoint.owns)
         self._datasets = NodeDatasets(settings, base.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
         self.agent = Agent(

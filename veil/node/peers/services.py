@@ -27,6 +27,7 @@ from veil.node.peers.names import KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.node.peers.service_table import ServiceTable
 from veil.services.gateway_supervisor import NO_ENTRANCE
+from veil.services.pod_addresses import block_at
 from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
@@ -72,6 +73,8 @@ class _Heard:
     shared: bytes = b""
     """The shared answer, to which the next patch refers; empty if no patch came."""
     shared_digest: bytes = b""
+    runners: tuple[PeerId, ...] | None = None
+    """The nodes that hold a replica of the namespace; None if no patch came."""
 
     @classmethod
     def of(cls, answer: ServicesAnswer, ticket: Signed | None) -> "_Heard":
@@ -100,6 +103,7 @@ class ServiceDirectory:
         self._mesh = member.mesh
         self._projection = member.projection
         self._store = store
+        self._reports = reports
         self._names = KnownNames(store, member.projection, reports, member.clock)
         self._clock = member.clock
         self._carrier = carrier
@@ -153,13 +157,14 @@ class ServiceDirectory:
         await asyncio.gather(*map(self._ask, names))
         self._follow(names, entered)
         services = tuple(chain.from_iterable(table.services for table in self._tables.values()))
-        peers = sorted(set(chain.from_iterable(table.peers for table in self._tables.values())) - {self._identity.peer_id})
-        addresses = await self._reachability.find(peers)
+        blocks = {name: self._blocks(name) for name in names}
+        peers = {peer for name in names for peer in (*self._tables[name].peers, *map(PeerId, blocks[name].values()))}
+        addresses = await self._reachability.find(sorted(peers - {self._identity.peer_id}))
         await asyncio.to_thread(
             self._carrier.learn,
             cluster=self._cluster,
             members=[*self._projection.members()],
-            spaces=[self._space(name) for name in names],
+            spaces=[self._space(name, blocks[name]) for name in names],
             services=services,
             peer_addresses=addresses,
         )
@@ -261,7 +266,8 @@ class ServiceDirectory:
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
             answer = self._names.answer(namespace)
-            self._heard[name] = _Heard(answer.services, self._ticket(namespace, self._identity.peer_id), answer.policies)
+            ticket, runners = self._ticket(namespace, self._identity.peer_id), tuple(self._reports.runners_of(namespace))
+            self._heard[name] = _Heard(answer.services, ticket, answer.policies, runners=runners)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         for home in (home for home in homes if home in alive):
@@ -299,10 +305,13 @@ class ServiceDirectory:
         answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S), ServicesPatch)
         if answer.patch is None:
             return None
+        numbers = set(answer.blocks)
+        runners = tuple(peer for peer, number in self._projection.address_blocks().items() if number in numbers)
         if before is not None and answer.patch.digest == before.shared_digest:
-            return replace(before, ticket=answer.ticket)
+            return replace(before, ticket=answer.ticket, runners=runners)
         shared = patched(before.shared if before else b"", answer.patch)
-        return replace(_Heard.of(decode(shared, ServicesAnswer), answer.ticket), shared=shared, shared_digest=answer.patch.digest)
+        heard = _Heard.of(decode(shared, ServicesAnswer), answer.ticket)
+        return replace(heard, shared=shared, shared_digest=answer.patch.digest, runners=runners)
 
     def _follow(self, names: list[str], entered: Mapping[tuple[str, str], Obj]) -> None:
         """Keeps a current table for exactly these namespaces."""
@@ -323,7 +332,18 @@ class ServiceDirectory:
             (service for service in self._carrier.services if service.namespace == name),
         )
 
-    def _space(self, name: str) -> Space:
+    def _blocks(self, name: str) -> dict[str, bytes]:
+        """Returns the other nodes that run the namespace, by their blocks. Only the registry says which block a node has."""
+        assert self._carrier is not None
+        if (network := self._carrier.pod_network) is None:
+            return {}
+        runners = self._heard[name].runners if name in self._heard else None
+        if runners is None:
+            runners = tuple(PeerId(peer) for one in self._carrier.spaces if one.name == name for peer in one.blocks.values())
+        numbers, me = self._projection.address_blocks(), self._identity.peer_id
+        return {str(block_at(network, numbers[peer])): peer for peer in runners if peer in numbers and peer != me}
+
+    def _space(self, name: str, blocks: dict[str, bytes]) -> Space:
         assert self._carrier is not None
         namespace, heard = namespace_id(name), self._heard.get(name)
         if heard is not None and heard.ticket is not None:
@@ -338,6 +358,7 @@ class ServiceDirectory:
             ticket=ticket,
             policies=heard.policies if heard is not None else self._carrier.said(name),
             open=self._is_open(name),
+            blocks=blocks,
         )
 
     def _is_open(self, name: str) -> bool:
@@ -350,7 +371,9 @@ class ServiceDirectory:
         question = decode(payload, ServicesQuestion)
         if not self._may_read(SERVICES, sender, question.namespace):
             return encoded_patch(None, None)
-        return encoded_patch(self._names.patch(question.namespace, question.known), self._ticket(question.namespace, sender))
+        namespace, numbers = question.namespace, self._projection.address_blocks()
+        blocks = tuple(sorted(numbers[peer] for peer in self._reports.runners_of(namespace) if peer in numbers))
+        return encoded_patch(self._names.patch(namespace, question.known), self._ticket(namespace, sender), blocks)
 
     async def _serve_whole(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)

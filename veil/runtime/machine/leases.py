@@ -28,6 +28,10 @@ class Leases:
         self._directory = directory
         self._subnet = subnet
 
+    def within(self, subnet: IPv4Network) -> "Leases":
+        """Returns leases of another subnet in the same files, so that either frees what the other gave."""
+        return Leases(self._directory, subnet)
+
     def take(self, id: str) -> IPv4Address:
         """Returns the next free address after the one that was given last, so that none is used again soon.
 

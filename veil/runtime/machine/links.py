@@ -7,10 +7,11 @@ Source: rtnetlink(7), veth(4), linux/if_link.h.
 
 import asyncio
 import errno
+import logging
 import secrets
 import socket
 import struct
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,8 @@ from veil.runtime.machine.leases import INTERFACE, Leases
 from veil.runtime.machine.netlink import ACK, CREATE_NEW, NetlinkMessage, ask, attribute, open_socket
 from veil.runtime.machine.netns import in_namespace, to_the_end
 from veil.runtime.ports import PortMapping
+
+log = logging.getLogger(__name__)
 
 AT_ONCE = 4
 """So many links are made at a time, and so many removed: the kernel changes links one by one, but waits for several together."""
@@ -39,9 +42,15 @@ _LINK = struct.Struct("=4xiII")
 
 
 class Links:
-    """Makes and removes links with addresses of ``subnet``. The machine's end of each has the address ``gateway``."""
+    """Makes and removes links. The machine's end of each has the address ``gateway``.
 
-    def __init__(self, leases: Leases, *, subnet: IPv4Network, gateway: IPv4Address) -> None:
+    The other end has one of the network that ``block`` returns, or of ``subnet`` if there is none or it is full.
+    """
+
+    def __init__(
+        self, leases: Leases, *, subnet: IPv4Network, gateway: IPv4Address, block: Callable[[], IPv4Network | None] = lambda: None
+    ) -> None:
+        self._block = block
         self._leases = leases
         self._subnet = subnet
         self._gateway = gateway
@@ -52,13 +61,14 @@ class Links:
         name = f"veth{secrets.token_hex(4)}"
         try:
             async with self._making:
-                address = await to_the_end(lambda: self._attach(id, namespace, name, has_ports=bool(ports)), name)
+                block = self._block()
+                address, subnet = await to_the_end(lambda: self._attach(id, namespace, name, block, has_ports=bool(ports)), name)
         except OSError as error:
             raise ContainerFailed(
                 f"the link of {id} cannot be made: {error}",
                 hint="check that the kernel has veth (modprobe veth), and that no other network uses VEIL_NETWORK_SUBNET",
             ) from error
-        ips = [{"version": "4", "interface": 1, "address": f"{address}/{self._subnet.prefixlen}", "gateway": str(self._gateway)}]
+        ips = [{"version": "4", "interface": 1, "address": f"{address}/{subnet.prefixlen}", "gateway": str(self._gateway)}]
         interfaces = [{"name": name}, {"name": INTERFACE, "sandbox": str(namespace)}]
         return Attachment(
             address=str(address), interface=name, result={"cniVersion": VERSION, "interfaces": interfaces, "ips": ips}
@@ -77,8 +87,18 @@ class Links:
         except OSError as error:
             raise ContainerFailed(f"the link of {id} cannot be removed: {error}", hint="see `ip link` and `dmesg`") from error
 
-    def _attach(self, id: str, namespace: Path, name: str, *, has_ports: bool) -> IPv4Address:
-        address = self._leases.take(id)
+    def _take(self, id: str, block: IPv4Network | None) -> tuple[IPv4Address, IPv4Network]:
+        if block is not None:
+            try:
+                return self._leases.within(block).take(id), block
+            except ContainerFailed as error:
+                log.warning("other nodes reach %s by name only: %s", id, error.message)
+        return self._leases.take(id), self._subnet
+
+    def _attach(
+        self, id: str, namespace: Path, name: str, block: IPv4Network | None, *, has_ports: bool
+    ) -> tuple[IPv4Address, IPv4Network]:
+        address, subnet = self._take(id, block)
         forward_packets()
         with _routing() as machine, in_namespace(namespace, _routing) as inside, namespace.open("rb", buffering=0) as opened:
             outer = _index(ask(machine, _pair(name, opened.fileno()), _about(name)))
@@ -87,19 +107,19 @@ class Links:
                 lead_localhost(name)
             inner = _index(ask(inside, _about(INTERFACE)))
             ask(machine, _up(outer), _address(outer, self._gateway), _route(outer, IPv4Network(address), _SCOPE_HOST))
-            ask(inside, *self._inner_end(inner, address), _about(INTERFACE))
+            ask(inside, *self._inner_end(inner, address, subnet), _about(INTERFACE))
             ask(machine, _about(name))  # the end that was up first drops packets until the kernel has looked at it again
-        return address
+        return address, subnet
 
-    def _inner_end(self, index: int, address: IPv4Address) -> list[NetlinkMessage]:
+    def _inner_end(self, index: int, address: IPv4Address, subnet: IPv4Network) -> list[NetlinkMessage]:
         """Only the gateway is on the link: all else, the subnet too, is reached through it."""
         via, source = attribute(_RTA_GATEWAY, self._gateway.packed), attribute(_RTA_PREFSRC, address.packed)
-        more = attribute(_IFA_BROADCAST, self._subnet.broadcast_address.packed) + attribute(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
+        more = attribute(_IFA_BROADCAST, subnet.broadcast_address.packed) + attribute(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
         return [
             _up(index),
-            _address(index, address, self._subnet.prefixlen, more),
+            _address(index, address, subnet.prefixlen, more),
             _route(index, IPv4Network(self._gateway), _SCOPE_LINK, source),
-            _route(index, self._subnet, _SCOPE_UNIVERSE, via + source),
+            _route(index, subnet, _SCOPE_UNIVERSE, via + source),
             _route(index, IPv4Network("0.0.0.0/0"), _SCOPE_UNIVERSE, via),
         ]
 

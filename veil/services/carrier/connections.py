@@ -58,7 +58,7 @@ class Connections:
         return peer in self._away
 
     async def open(self, peer: PeerId, asked: bytes, namespace_id: NamespaceId) -> Stream:
-        """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen.
+        """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen or AddressOpen.
 
         Raises OSError, EOFError, TimeoutError.
         """

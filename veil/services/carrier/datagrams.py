@@ -1,4 +1,4 @@
-"""Carries UDP datagrams between Instances and services.
+"""Carries UDP datagrams between Instances and services, or Pods' addresses on other nodes.
 
 Between two nodes they travel on a connection, each in a frame: four bytes that say how many follow, four for the number of its
 flow, and what was sent. All flows from the Instances of one workload here to one port of a replica share a connection. So nothing
@@ -13,13 +13,13 @@ import logging
 import math
 import socket
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, cast
 
 from veil.errors import VeilError
 from veil.services.carrier.connections import Connections
-from veil.services.carrier.lookups import Goal, Lookups, ReplicaPort
+from veil.services.carrier.lookups import AddressGoal, Goal, Lookups, ReplicaPort, Target
 from veil.services.carrier.outgoing import AVOIDED_S, Outgoing, in_order
 from veil.services.policies import ConnectionSource
 from veil.services.relay import Failed, Stream
@@ -167,7 +167,7 @@ class _Flow:
 class _Lane:
     """A way to one port of a replica, for one workload's flows."""
 
-    def __init__(self, target: ReplicaPort, source: ConnectionSource) -> None:
+    def __init__(self, target: Target, source: ConnectionSource) -> None:
         self.target, self.source = target, source
         self.flows: dict[int, _Flow] = {}
         self.send: Heard = lambda flow, data: None
@@ -191,12 +191,12 @@ class Datagrams(asyncio.DatagramProtocol):
     ) -> None:
         self._me = me
         self._connections = connections
-        self._avoided: dict[ReplicaPort, float] = {}
+        self._avoided: dict[Target, float] = {}
         self._outgoing = outgoing
         self._lookups = lookups
         self._kernel = kernel
         self._flows: dict[tuple[str, int], _Flow] = {}
-        self._lanes: dict[tuple[ReplicaPort, ConnectionSource], asyncio.Task[_Lane]] = {}
+        self._lanes: dict[tuple[Target, ConnectionSource], asyncio.Task[_Lane]] = {}
         self._count = Counter[str]() if count is None else count
         self._next = 0
         self._is_unsaid = False
@@ -229,7 +229,7 @@ class Datagrams(asyncio.DatagramProtocol):
     def sweep(self) -> None:
         """End what has been silent, and what leads there no more: the next datagram finds another way."""
         now_s, lookups = asyncio.get_running_loop().time(), self._lookups()
-        targets: dict[tuple[str, tuple[str, int]], list[ReplicaPort]] = {}
+        targets: dict[tuple[str, tuple[str, int]], Sequence[Target]] = {}
         for flow in [*self._flows.values()]:
             meant = flow.client[0], flow.to
             if meant not in targets:
@@ -259,7 +259,7 @@ class Datagrams(asyncio.DatagramProtocol):
             self._is_unsaid = True
             return "", 0
 
-    def _goal(self, lookups: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | None:
+    def _goal(self, lookups: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | AddressGoal | None:
         asker = lookups.asker(client[0])
         return lookups.goal(asker, *to, "UDP") if asker is not None else None
 
@@ -284,7 +284,7 @@ class Datagrams(asyncio.DatagramProtocol):
         if flow.lane is not None:
             flow.lane.flows.pop(flow.number, None)
 
-    async def _lead(self, flow: _Flow, goal: Goal) -> None:
+    async def _lead(self, flow: _Flow, goal: Goal | AddressGoal) -> None:
         """Leads a flow to the first replica that is reached; where none is, the next datagram tries again."""
         now_s = asyncio.get_running_loop().time()
         self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
@@ -298,7 +298,7 @@ class Datagrams(asyncio.DatagramProtocol):
                 if self._lanes.get(key) is opening:
                     del self._lanes[key]
                     self._avoided[target] = now_s + AVOIDED_S
-                    log.info("%s/%s, replica %d: %s", goal.service.namespace, goal.service.name, target.key.replica, error)
+                    log.info("%s, %s: %s", goal.called, target.called, error)
                 continue
             if self._flows.get(flow.client) is flow:
                 flow.lane = lane
@@ -309,7 +309,7 @@ class Datagrams(asyncio.DatagramProtocol):
             return
         self._forget(flow)
 
-    async def _open(self, target: ReplicaPort, goal: Goal) -> _Lane:
+    async def _open(self, target: Target, goal: Goal | AddressGoal) -> _Lane:
         lane = _Lane(target, goal.source)
 
         def heard(number: int, data: bytes) -> None:
@@ -318,7 +318,7 @@ class Datagrams(asyncio.DatagramProtocol):
                 self._transport.sendto(data, flow.client)
 
         lookups = self._lookups()
-        if target.peer == self._me:
+        if isinstance(target, ReplicaPort) and target.peer == self._me:
 
             def host() -> str:
                 return self._lookups().here(target.key, target.port, "UDP", goal.source)

@@ -17,7 +17,7 @@ from veil.services.tickets import check
 from veil.slots import namespace_share
 from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol
-from veil.wire.peers.services import OPEN_MAX_BYTES
+from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen
 
 log = logging.getLogger(__name__)
 
@@ -100,6 +100,10 @@ class Incoming:
             homes=lookups.homes,
         )
         on_identified(peer)
+        if isinstance(asked, AddressOpen):
+            if not lookups.addressed(asked, peer):
+                raise Forbidden(f"no Pod of its namespace accepts connections from {asked.workload} at that address and port")
+            return asked.namespace, lambda: self._lookups().addressed(asked, peer), asked.port, asked.protocol
         key = ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
         source = ConnectionSource(asked.workload, asked.client)
         if not lookups.here(key, asked.port, asked.protocol, source):

@@ -2,14 +2,17 @@
 
 import functools
 from collections.abc import Iterator, Sequence
+from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from veil.services.carrier.names import Names
+from veil.services.pod_addresses import block_around
 from veil.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
 from veil.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, SiteLimit, Space
-from veil.types import Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.types import Generation, NamespaceId, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id, object_id
+from veil.wire.peers.services import AddressOpen
 
 
 class ReplicaPort(NamedTuple):
@@ -18,6 +21,54 @@ class ReplicaPort(NamedTuple):
     peer: PeerId
     key: ReplicaKey
     port: int
+
+    @property
+    def namespace_id(self) -> NamespaceId:
+        return self.key.namespace_id
+
+    @property
+    def called(self) -> str:
+        return f"replica {self.key.replica}"
+
+
+class AddressPort(NamedTuple):
+    """A port at an address in another node's block. Only that node knows whether a Pod of the namespace has it."""
+
+    peer: PeerId
+    namespace_id: NamespaceId
+    address: IPv4Address
+    port: int
+
+    @property
+    def called(self) -> str:
+        return f"{self.address}:{self.port}"
+
+
+Target = ReplicaPort | AddressPort
+
+
+class AddressGoal(NamedTuple):
+    """What an address of the Pod network leads to for one source."""
+
+    namespace: str
+    address: IPv4Address
+    peer: PeerId | None
+    """The node that has the address; None while it is not known to run the namespace."""
+    source: ConnectionSource
+    policies: Policies
+
+    @property
+    def called(self) -> str:
+        return self.namespace
+
+    def targets(self, port: int, protocol: Protocol = "TCP") -> list[Target]:
+        """Returns the port, if the source may connect to any workload on that node. The node then judges the very Pod."""
+        if self.peer is None:
+            return []
+        rules = self.policies.leaving(self.source.workload)
+        if rules is not None and not any(passes(rules, to, protocol, port) for to in self.policies.workloads_on(self.peer)):
+            return []
+        return [AddressPort(self.peer, namespace_id(self.namespace), self.address, port)]
 
 
 class Goal(NamedTuple):
@@ -31,6 +82,14 @@ class Goal(NamedTuple):
     """True if it is an Instance that goes there."""
     reach: SiteLimit | None = None
     """The site's limit on that Instance."""
+
+    @property
+    def namespace(self) -> str:
+        return self.service.namespace
+
+    @property
+    def called(self) -> str:
+        return _called(self.service)
 
     def targets(self, port: int, protocol: Protocol = "TCP") -> list[ReplicaPort]:
         """Returns the ready replicas' ports behind one of the service's ports."""
@@ -96,6 +155,7 @@ class Lookups:
         self._open = frozenset(one.name for one in state.spaces if one.open)
         self._peer_addresses = {one.peer: one for one in state.doors}
         self._goals = dict(_goals(state))
+        self._pod_network = IPv4Network(state.pod_network) if state.pod_network else None
 
     def asker(self, address: str) -> ServedInstance | None:
         """Returns the Instance that has this address."""
@@ -104,15 +164,26 @@ class Lookups:
     def _of(self, namespace: str) -> Policies:
         return self._policies.get(namespace, FREE)
 
-    def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | None:
+    def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | AddressGoal | None:
         """Returns where ``asker`` wants to go; None for what its namespace does not have, or does not let it reach."""
         goal = self._goals.get(address)
-        if goal is None or goal.service.namespace != asker.namespace:
+        if goal is None:
+            return self._address_goal(asker, IPv4Address(address)) if address and self._pod_network else None
+        if goal.service.namespace != asker.namespace:
             return None
         if not (goal.service.hears(protocol, port) or asker.namespace in self._open):
             return None
         goal = goal._replace(source=ConnectionSource(asker.workload), policies=self._of(asker.namespace), reach=asker.reach)
         return None if goal.is_barred(port, protocol) else goal
+
+    def _address_goal(self, asker: ServedInstance, address: IPv4Address) -> AddressGoal | None:
+        """An Instance with a dataset gets none: its site allows workloads, and an address elsewhere names none."""
+        if address not in (self._pod_network or ()) or asker.reach is not None:
+            return None
+        space = self.space(namespace_id(asker.namespace))
+        peer = space.blocks.get(str(block_around(address))) if space is not None else None
+        source, policies = ConnectionSource(asker.workload), self._of(asker.namespace)
+        return AddressGoal(asker.namespace, address, PeerId(peer) if peer else None, source, policies)
 
     @functools.cached_property
     def host_ports(self) -> dict[int, HostPort]:
@@ -142,8 +213,19 @@ class Lookups:
 
         A client from outside gets to the ports that the replica lists, in every namespace.
         """
-        if (one := self._served.get(key.text)) is None:
+        one = self._served.get(key.text)
+        return self._open_to(one, port, protocol, source) if one is not None else ""
+
+    def addressed(self, asked: AddressOpen, peer: PeerId) -> str:
+        """Returns the address that ``peer`` asks for, if a Pod of that namespace has it and both ends' policies allow it."""
+        one, source = self.asker(str(IPv4Address(asked.address))), ConnectionSource(asked.workload)
+        if one is None or namespace_id(one.namespace) != asked.namespace:
             return ""
+        may_leave = passes(self._of(one.namespace).leaving(asked.workload), one.workload, asked.protocol, asked.port)
+        is_allowed = may_leave and self._may_enter(one, asked.port, asked.protocol, source, peer)
+        return self._open_to(one, asked.port, asked.protocol, source) if is_allowed else ""
+
+    def _open_to(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource) -> str:
         if one.reach is not None and not (one.reach.incoming and not source.client and source.workload in one.reach.workloads):
             return ""
         is_let_in = one.hears(protocol, port) or (not source.client and one.namespace in self._open)
@@ -156,21 +238,21 @@ class Lookups:
         home nodes alone.
         """
         one = self._served.get(key.text)
-        if one is None:
-            return False
+        return one is not None and self._may_enter(one, port, protocol, source, peer)
+
+    def _may_enter(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
         policies = self._of(one.namespace)
         if (rules := policies.entering(one.workload)) is None:
             return True
-        is_confirmed = peer in self.homes(key.namespace_id) if source.client else policies.runs(peer, source.workload)
+        is_confirmed = peer in self.homes(namespace_id(one.namespace)) if source.client else policies.runs(peer, source.workload)
         return is_confirmed and passes(rules, source.end, protocol, port)
 
     def homes(self, namespace: NamespaceId) -> Sequence[PeerId]:
         space = self._spaces.get(namespace)
         return [PeerId(home) for home in space.homes] if space is not None else []
 
-    def space(self, of: ObjectId) -> Space | None:
-        """Returns the namespace of an object."""
-        return self._spaces.get(namespace_of(of))
+    def space(self, namespace: NamespaceId) -> Space | None:
+        return self._spaces.get(namespace)
 
     def address_of(self, peer: bytes) -> ServiceAddress | None:
         return self._peer_addresses.get(peer)

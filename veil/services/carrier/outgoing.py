@@ -1,4 +1,4 @@
-"""Carries connections of this node's Instances to a ready replica of a service, wherever it runs.
+"""Carries connections of this node's Instances to a ready replica of a service, or to a Pod's address, on any node.
 
 Who listens for them sees where a program wanted to go, because the firewall only sends them by here. A replica that does not
 answer comes last for a while, and the next one is tried: the program notices nothing but the time.
@@ -16,14 +16,14 @@ from collections.abc import Callable, Iterable
 from veil.errors import VeilError
 from veil.identity import Identity
 from veil.services.carrier.connections import Connections
-from veil.services.carrier.lookups import Goal, HostPort, Lookups, ReplicaPort
+from veil.services.carrier.lookups import AddressGoal, Goal, HostPort, Lookups, ReplicaPort, Target
 from veil.services.policies import ConnectionSource
 from veil.services.relay import LIMIT_BYTES, Failed, RelayOutcome, Stream, carry, join
 from veil.services.sockets import CONNECT_S
 from veil.types import ClusterId, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.network_policies import Protocol
-from veil.wire.peers.services import ServiceOpen
+from veil.wire.peers.services import AddressOpen, ServiceOpen
 from veil.wire.signed import Signed, sign
 
 log = logging.getLogger(__name__)
@@ -47,7 +47,7 @@ class Outgoing:
         self._identity = identity
         self._lookups = lookups
         self._connections = connections
-        self._avoided: dict[ReplicaPort, float] = {}
+        self._avoided: dict[Target, float] = {}
         self._open: Counter[str] = Counter()
 
     @property
@@ -60,10 +60,10 @@ class Outgoing:
         await self.lead(*meant(writer.get_extra_info("socket")), reader, writer)
 
     async def lead(self, address: str, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Carries a connection of an Instance to a port of the service that has this address."""
+        """Carries a connection of an Instance to a port of the service or Pod that has this address."""
         asker = self._lookups().asker(writer.get_extra_info("peername")[0])
 
-        def goal() -> Goal | None:
+        def goal() -> Goal | AddressGoal | None:
             return self._lookups().goal(asker, address, port) if asker is not None else None
 
         await self._begin(Stream(reader, writer), goal, port)
@@ -77,20 +77,20 @@ class Outgoing:
         """Carries a connection of a client of a site."""
         await self._begin(Stream(reader, writer), lambda: self._lookups().visited(host_port), host_port.port)
 
-    async def _begin(self, program: Stream, goal: Callable[[], Goal | None], port: int) -> None:
+    async def _begin(self, program: Stream, goal: Callable[[], Goal | AddressGoal | None], port: int) -> None:
         """Carries a connection within the limit of its namespace; a refused one is reset without a reason."""
         meant = goal()
-        if meant is None or self._open[meant.service.namespace] >= CONNECTIONS_MAX:
+        if meant is None or self._open[meant.namespace] >= CONNECTIONS_MAX:
             program.abort()
             return
-        self._open[meant.service.namespace] += 1
+        self._open[meant.namespace] += 1
         try:
             await self._carry(program, goal, port)
         finally:
             program.abort()  # nothing is left of it by now, unless something broke
-            self._open[meant.service.namespace] -= 1
+            self._open[meant.namespace] -= 1
 
-    async def _carry(self, program: Stream, find: Callable[[], Goal | None], port: int) -> None:
+    async def _carry(self, program: Stream, find: Callable[[], Goal | AddressGoal | None], port: int) -> None:
         """Carries a connection to a replica; where none answers, to the first that does within HOLD_S.
 
         While a workload is updated, what is known of it may be some seconds old.
@@ -104,11 +104,11 @@ class Outgoing:
                 return
             await asyncio.sleep(AGAIN_S)
 
-    async def _carry_to(self, target: ReplicaPort, program: Stream, goal: Goal) -> bool:
+    async def _carry_to(self, target: Target, program: Stream, goal: Goal | AddressGoal) -> bool:
         """Carries a connection to one replica until it has ended. False when there was none."""
         lookups = self._lookups()
         try:
-            if target.peer == self._identity.peer_id:
+            if isinstance(target, ReplicaPort) and target.peer == self._identity.peer_id:
                 outcome = await join(program, await _dial(lookups.here(target.key, target.port, "TCP", goal.source), target.port))
             else:
                 shared = await self.open_at(lookups, target, goal.source)
@@ -121,18 +121,23 @@ class Outgoing:
             now_s = time.monotonic()
             self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
             self._avoided[target] = now_s + AVOIDED_S
-            log.info("%s/%s, replica %d: %s", goal.service.namespace, goal.service.name, target.key.replica, error)
+            log.info("%s, %s: %s", goal.called, target.called, error)
             return False
         return True
 
-    async def open_at(
-        self, lookups: Lookups, target: ReplicaPort, source: ConnectionSource, protocol: Protocol = "TCP"
-    ) -> Stream:
+    async def open_at(self, lookups: Lookups, target: Target, source: ConnectionSource, protocol: Protocol = "TCP") -> Stream:
         """Returns a connection to a replica's port on another node."""
-        space = lookups.space(target.key.object_id)
+        space = lookups.space(target.namespace_id)
         if space is None or not space.ticket:
             raise ConnectionError("no home node has issued a ticket yet")
-        asked = ServiceOpen(
+        asked = _request(target, source, protocol, decode(space.ticket, Signed))
+        signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), asked))
+        return await self._connections.open(target.peer, signed, target.namespace_id)
+
+
+def _request(target: Target, source: ConnectionSource, protocol: Protocol, ticket: Signed) -> ServiceOpen | AddressOpen:
+    if isinstance(target, ReplicaPort):
+        return ServiceOpen(
             to=target.peer,
             at_s=int(time.time()),
             object_id=target.key.object_id,
@@ -142,18 +147,26 @@ class Outgoing:
             port=target.port,
             workload=source.workload,
             client=source.client,
-            ticket=decode(space.ticket, Signed),
+            ticket=ticket,
         )
-        signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), asked))
-        return await self._connections.open(target.peer, signed, target.key.namespace_id)
+    return AddressOpen(
+        to=target.peer,
+        at_s=int(time.time()),
+        namespace=target.namespace_id,
+        address=target.address.packed,
+        protocol=protocol,
+        port=target.port,
+        workload=source.workload,
+        ticket=ticket,
+    )
 
 
 def in_order(
-    targets: Iterable[ReplicaPort],
-    avoided: dict[ReplicaPort, float],
+    targets: Iterable[Target],
+    avoided: dict[Target, float],
     now_s: float,
     is_away: Callable[[PeerId], bool] = lambda peer: False,
-) -> list[ReplicaPort]:
+) -> list[Target]:
     """Returns the targets shuffled, but those last that have just failed, and after them those on a silent machine."""
     listed = list(targets)
     random.shuffle(listed)

@@ -1,7 +1,7 @@
 """Lets nodes reach the replicas of a workload by its name, wherever they run.
 
 A node that runs an Instance of a namespace asks a home node what else there is (ServicesQuestion), and connects to the nodes that
-run it with a ServiceOpen. What proves that it may is a ServiceTicket of a home node.
+run it with a ServiceOpen, or for a Pod's address with an AddressOpen. What proves that it may is a ServiceTicket of a home node.
 """
 
 import hashlib
@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from veil.types import Digest
+from veil.types import Digest, NamespaceId, namespace_of
 from veil.wire.codec import Message, canonical, encode
 from veil.wire.names import LABEL, Label
 from veil.wire.network_policies import EncodedPolicies, NamespacePolicies, Protocol
@@ -46,6 +46,10 @@ PADDED_BYTES = 1024
 NAMED_MAX = 2 * SERVICE_PORTS_MAX
 """How many names of ports one service may have."""
 
+ADDRESS_BLOCKS_MAX = 4096
+"""How many blocks the Pod network has, one for each node."""
+
+BlockNumber = Annotated[int, Meta(ge=0, lt=ADDRESS_BLOCKS_MAX)]
 Ports = Annotated[tuple[Port, ...], Meta(max_length=SERVICE_PORTS_MAX)]
 
 
@@ -112,12 +116,14 @@ class ServicesPatch(Message, frozen=True, tag="veil/services-patch.1"):
     """Leads to the shared answer: the ServicesAnswer without ticket and padding, which is the same for all askers."""
     ticket: Signed | None
     """A ServiceTicket comes with every patch."""
+    blocks: Annotated[tuple[BlockNumber, ...], Meta(max_length=ADDRESS_BLOCKS_MAX)] = ()
+    """The nodes that hold a replica of the namespace, by their blocks of the Pod network."""
     padding: Annotated[bytes, Meta(max_length=2 * PADDED_BYTES)] = b""
 
 
-def encoded_patch(patch: Patch | None, ticket: Signed | None) -> bytes:
+def encoded_patch(patch: Patch | None, ticket: Signed | None, blocks: tuple[int, ...] = ()) -> bytes:
     """Returns a ServicesPatch, with the padding that makes its size a multiple of PADDED_BYTES. Raises LimitExceeded."""
-    data = encode(ServicesPatch(patch=patch, ticket=ticket)).removesuffix(canonical(b""))
+    data = encode(ServicesPatch(patch=patch, ticket=ticket, blocks=blocks)).removesuffix(canonical(b""))
     return data + _padding(len(data))
 
 
@@ -155,6 +161,24 @@ class ServiceOpen(Message, frozen=True, tag="veil/service-open.2"):
         """Raises ValueError for a client that is no address."""
         if self.client:
             ip_address(self.client)
+
+    @property
+    def namespace(self) -> NamespaceId:
+        return namespace_of(self.object_id)
+
+
+class AddressOpen(Message, frozen=True, tag="veil/address-open.1"):
+    """Takes the place of a ServiceOpen for a connection to a Pod's address. It goes to the node whose block has the address."""
+
+    to: Bytes32
+    at_s: UInt
+    namespace: NamespaceField
+    address: Annotated[bytes, Meta(min_length=4, max_length=4)]
+    protocol: Protocol
+    port: Port
+    workload: Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=LABEL)]
+    """The workload of the Instance that connects."""
+    ticket: Signed
 
 
 class PreparedAnswer:

@@ -54,7 +54,7 @@ def test_an_address_is_let_through_here_and_there_or_nowhere() -> None:
             for _ in range(chance.randrange(1, 4))
         ]
         policies = leaving(to(*outside))
-        found = re.findall(r"([0-9.]+)-([0-9.]+)", narrowed({"large": SPACES["large"]}, {"large": policies}, SUBNET).chains)
+        found = re.findall(r"([0-9.]+)-([0-9.]+)", narrowed({"large": SPACES["large"]}, {"large": policies}, [SUBNET]).chains)
         ranges = [(IPv4Address(first), IPv4Address(last)) for first, last in found]
         assert ranges == sorted(ranges)
         for one in outside:
@@ -67,7 +67,7 @@ def test_an_address_is_let_through_here_and_there_or_nowhere() -> None:
 
 def test_whose_rules_have_no_room_is_closed_and_the_others_are_not() -> None:
     policies = {"large": ports(RULES_MAX + 1), "other": ports(7), "small": ports(3)}
-    made = narrowed(SPACES, policies, SUBNET)
+    made = narrowed(SPACES, policies, [SUBNET])
     assert made.closed == ("large",)
     assert chain_of("large", made) == SHUT[:1]
     assert [len(chain_of(name, made)) for name in ("other", "small")] == [8, 4]
@@ -75,8 +75,8 @@ def test_whose_rules_have_no_room_is_closed_and_the_others_are_not() -> None:
 
 def test_where_not_all_have_room_those_with_few_rules_and_the_operators_own_do() -> None:
     policies = {"large": ports(RULES_MAX - 5), "other": ports(5), "small": ports(3)}
-    assert narrowed(SPACES, policies, SUBNET).closed == ("large",)
-    assert narrowed(SPACES, policies, SUBNET, own={"large"}).closed == ("other",)
+    assert narrowed(SPACES, policies, [SUBNET]).closed == ("large",)
+    assert narrowed(SPACES, policies, [SUBNET], own={"large"}).closed == ("other",)
 
 
 def test_workloads_with_the_same_rules_share_them() -> None:
@@ -85,7 +85,7 @@ def test_workloads_with_the_same_rules_share_them() -> None:
     policies = Policies(
         NamespacePolicies(workloads=tuple(RuledWorkload(name=name, peers=()) for name in space), policies=(said,))
     )
-    made = narrowed({"a": space}, {"a": policies}, SUBNET)
+    made = narrowed({"a": space}, {"a": policies}, [SUBNET])
     assert (made.chains.count("chain"), len(made.leaving), len(made.entering)) == (2, 198, 198)
 
 
@@ -94,4 +94,4 @@ def test_workloads_with_the_same_rules_share_them() -> None:
 )
 def test_a_rule_with_many_addresses_counts_as_several(count: int, closed: tuple[str, ...]) -> None:
     listed = tuple(OutsideNetwork(network=IPv4Network((number << 9, 24)), without=()) for number in range(1, count + 1))
-    assert narrowed(SPACES, {"large": leaving(to(*listed))}, SUBNET).closed == closed
+    assert narrowed(SPACES, {"large": leaving(to(*listed))}, [SUBNET]).closed == closed

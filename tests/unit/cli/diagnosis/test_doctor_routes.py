@@ -50,3 +50,11 @@ def test_a_new_node_takes_addresses_that_nobody_has(tmp_path: Path) -> None:
 
 def test_docker_chooses_addresses_itself(tmp_path: Path) -> None:
     assert found(tmp_path, PODMAN, VEIL_RUNTIME="docker") == []
+
+
+def test_a_route_into_the_pod_network_is_named_unless_it_leads_to_a_container(tmp_path: Path) -> None:
+    container, network = ROUTE.format("veth0", "0200500A", "FFFFFFFF"), "10.80.0.0/12"
+    values = {"VEIL_POD_NETWORK": network, "VEIL_NETWORK_SUBNET": "10.99.0.0/24"}
+    assert found(tmp_path, DEFAULT, container, **values)[0].level is Level.OK
+    assert "overlaps with 10.88.0.0/16 (podman0)" in found(tmp_path, PODMAN, **values)[0].said
+    assert "overlaps with VEIL_NETWORK_SUBNET" in found(tmp_path, VEIL_POD_NETWORK=network)[0].said
