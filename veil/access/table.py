@@ -129,6 +129,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "services/3": (Content.NAMES,),
     "source-events/1": (Content.SEALED,),
     "sources/1": (Content.SEALED,),
+    "task-news/1": TAKEN,
+    "tasks/1": (Content.COMMANDS,),
     "use/1": (Content.LOGS,),
     "use/2": (Content.LOGS,),
     "containers/1": (Content.LOGS,),

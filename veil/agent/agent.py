@@ -19,6 +19,7 @@ from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.executor import AgentParts, Executor, RestartTable
 from veil.agent.grace import Grace
 from veil.agent.logs.container_logs import Logs
+from veil.agent.logs.kept import KeptLogs
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.evictions import Evictions
 from veil.agent.machine.gpus import Gpus
@@ -106,6 +107,7 @@ class Agent:
         self._networks = networks
         self._datasets = setup.datasets
         self._logs = Logs(log_dir, clock)
+        self.kept_logs = KeptLogs(self._logs)
         self._volumes = setup.volumes or Volumes(log_dir.with_name("volumes"))
         self._assignments = Assignments(on_status)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
@@ -124,6 +126,7 @@ class Agent:
             runtime,
             self._assignments,
             logs=self._logs,
+            kept_logs=self.kept_logs,
             restart_requests=restart_requests,
             wake=self._queue.add,
             datasets=setup.datasets,

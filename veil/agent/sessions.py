@@ -7,6 +7,7 @@ from dataclasses import replace
 from veil.agent.assignments import Assignments
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.logs.container_logs import Logs
+from veil.agent.logs.kept import KeptLogs
 from veil.agent.network.connections import connect
 from veil.agent.plan.keys import DesiredInstance, container_id
 from veil.agent.restarts import RestartRequests
@@ -26,6 +27,7 @@ class InstanceSessions:
         assignments: Assignments,
         *,
         logs: Logs,
+        kept_logs: KeptLogs,
         restart_requests: RestartRequests,
         wake: Callable[[ReplicaKey], None],
         datasets: DatasetGuard | None = None,
@@ -34,6 +36,7 @@ class InstanceSessions:
         self._runtime = runtime
         self._assignments = assignments
         self._logs = logs
+        self._kept_logs = kept_logs
         self._restart_requests = restart_requests
         self._wake = wake
 
@@ -43,7 +46,9 @@ class InstanceSessions:
         Its name may be left out when there is one (init containers aside). Raises NotFound, InvalidInput, Forbidden.
         """
         datasets = await self._open(key, Permission.LOGS)
-        name = self._logs.choose(key.text, options.container or _only_container(self._assignments.get(key)))
+        kept = self._kept_logs.of(key).containers
+        only = kept[0] if len(kept) == 1 else _only_container(self._assignments.get(key))
+        name = self._logs.choose(key.text, options.container or only)
         pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._assignments.goes_on(key))
         async with contextlib.aclosing(pieces):
             async for piece in pieces:
@@ -90,7 +95,7 @@ class InstanceSessions:
         """Returns the Instance's datasets, if their rules allow the session. Raises Forbidden."""
         if self._datasets is None:
             return frozenset()
-        datasets = self._datasets.datasets_at(key, self._assignments.get(key))
+        datasets = self._datasets.datasets_at(key, self._assignments.get(key)).union(self._kept_logs.of(key).datasets)
         await self._datasets.open(key, datasets, permission, command)
         return datasets
 

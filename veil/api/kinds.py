@@ -123,6 +123,19 @@ JOB = Kind(
     ),
     categories=(),
 )
+TASKPOOL = Kind(
+    resource=names.TASKPOOLS,
+    stored="Workload",
+    anchored=True,
+    columns=(
+        Column("Slots", "ratio:status.readySlots,status.slots", description="slots that are ready, out of those wanted"),
+        Column("Min", "spec.minSlots", "integer"),
+        Column("Max", "spec.maxSlots", "integer"),
+        Column("Selector", "spec.selector", description="the labels of its tasks; empty for all"),
+        _AGE,
+    ),
+    categories=(),
+)
 STATEFULSET = Kind(
     resource=names.STATEFULSETS,
     stored="Workload",
@@ -480,7 +493,7 @@ KINDS = (
     *(AUTOSCALER_V2, AUTOSCALER_V1),
     *(WORKLOAD, INSTANCE, NODE, NAMESPACE, PLACEMENT, GITSOURCE, CRONJOB, CONFIGMAP, SECRET, SERVICE, CLAIM),
     *(NETWORKING_INGRESS, KUBERNETES_POLICY, INGRESS, NETWORKPOLICY, AUTOSCALER),
-    *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE, HTTPROUTE),
+    *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE, HTTPROUTE, TASKPOOL),
     *_ROLES,
     *_NEEDLESS,
     *_REFUSED,

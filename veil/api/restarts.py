@@ -13,6 +13,7 @@ from veil.api.kubernetes.pods import has_ended
 from veil.api.ports import ExecSource
 from veil.errors import Conflict, VeilError
 from veil.manifest.ending import is_to_end
+from veil.manifest.task_pools import is_task
 from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
@@ -32,12 +33,12 @@ class PodRestarts:
 
     async def replace(self, instance: Obj, *, grace_s: int | None, user: str = "") -> None:
         """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
-        from the node. A Job's finished pod only disappears.
+        from the node. A Job's finished pod only disappears, and that of a task counts as a failed try.
 
         Raises Conflict where they are to leave it, and as :meth:`begin`.
         """
         workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
-        if has_ended(instance) and workload is not None and is_to_end(workload["spec"]):
+        if is_task(instance) or (has_ended(instance) and workload is not None and is_to_end(workload["spec"])):
             self._annotate(instance, lambda known: {DELETED: rfc3339(self._clock.now_s())})
             return
         node = (instance.get("status") or {}).get("node", "")
@@ -53,6 +54,8 @@ class PodRestarts:
         if has_ended(instance):
             name = instance["metadata"]["name"]
             raise Conflict(f"{name} has finished permanently", hint="`veil rollout restart` runs its whole workload again")
+        if is_task(instance):
+            raise Conflict("a task of a pool runs at most once", hint="delete it, and create it again")
         session = await self._execs.restart(instance, grace_s=grace_s, user=user)
         now = rfc3339(self._clock.now_s())
         self._annotate(instance, lambda known: {ENDING_SINCE: now})

@@ -22,6 +22,7 @@ from veil.manifest.network import ingresses
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
 from veil.manifest.schemas import Schema, schema
+from veil.manifest.task_pools import is_pool
 from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate
@@ -171,14 +172,10 @@ def _require_readable(new: Obj, live: Obj | None) -> None:
 def _counted(new: Obj, live: Obj | None) -> Obj:
     """Where a home node counts the replicas, nobody else's number stands."""
     spec, before = new.get("spec"), (live or {}).get("spec") or {}
-    if (
-        not isinstance(spec, dict)
-        or new["kind"] != "Workload"
-        or spec.get("everyNode") is not True
-        or not before.get("everyNode")
-    ):
+    if live is None or not isinstance(spec, dict) or new["kind"] != "Workload":
         return new
-    return {**new, "spec": {**spec, "replicas": before["replicas"]}}
+    is_counted = is_pool(live) or (spec.get("everyNode") is True and before.get("everyNode"))
+    return {**new, "spec": {**spec, "replicas": before["replicas"]}} if is_counted else new
 
 
 def _manifest_of(obj: Obj) -> Obj:

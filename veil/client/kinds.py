@@ -88,6 +88,7 @@ DAEMONSETS = Resource(kind="DaemonSet", plural="daemonsets", group="apps", versi
 STATEFULSETS = Resource(kind="StatefulSet", plural="statefulsets", group="apps", version="v1", short_names=("sts",))
 """Workloads whose replicas are known by their number, seen through Kubernetes' schema."""
 
+TASKPOOLS = Resource(kind="TaskPool", plural="taskpools")
 CRONJOBS = Resource(kind="CronJob", plural="cronjobs", short_names=("cj",))
 BATCH_CRONJOBS = Resource(kind="CronJob", plural="cronjobs", group="batch", version="v1", short_names=("cj",))
 JOBS = Resource(kind="Job", plural="jobs", group="batch", version="v1")
@@ -133,7 +134,7 @@ NEEDLESS = (
 RESOURCES = (
     *(WORKLOADS, INSTANCES, NODES, NAMESPACES, PLACEMENTS, GITSOURCES, CRONJOBS, CONFIGMAPS, SECRETS, SERVICES),
     *(INGRESSES, HTTPROUTES, NETWORKPOLICIES, AUTOSCALERS),
-    *(DEPLOYMENTS, DAEMONSETS, STATEFULSETS, JOBS, PODS, CLAIMS, EVENTS),
+    *(DEPLOYMENTS, DAEMONSETS, STATEFULSETS, JOBS, TASKPOOLS, PODS, CLAIMS, EVENTS),
     *(KEYEPOCHS, CLUSTERPOLICIES),
 )
 """What a word on the command line can mean."""

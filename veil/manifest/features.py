@@ -11,6 +11,7 @@ from typing import Any
 from veil.manifest.ending import ends
 from veil.manifest.job_policies import Rule, rules_of
 from veil.manifest.sidecars import lasting
+from veil.manifest.task_pools import POOL
 from veil.wire.needs import Feature
 
 EXIT_RULES_MAX = 19
@@ -46,6 +47,7 @@ def features_of(template: _Part) -> tuple[str, ...]:
         Feature.LONG_START_SLEEP: _longest_start_sleep_s(template)
         > template.get("terminationGracePeriodSeconds", _GRACE_DEFAULT_S),
         Feature.LOOSE_NAMES: _has_loose_names(template) or any(one["name"] == RESERVED_NAME for one in containers),
+        Feature.TASK_SLOTS: POOL in template,
         Feature.LONG_SEARCH_LIST: len(searches) > SEARCHES_MAX or len(" ".join(searches)) > SEARCHES_MAX_CHARS,
     }
     return tuple(sorted(feature.value for feature, does in applies.items() if does))

@@ -12,6 +12,7 @@ from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
 from veil.loops import Backoff, cleanup_timeout
+from veil.manifest.task_pools import is_task
 from veil.node.instances.replicas import Coordinates, object_of
 from veil.types import Address, Obj
 
@@ -27,7 +28,7 @@ def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[O
     """True for Workloads and Instances coordinated here, GitSources and CronJobs that this node ``acts`` for, and other kinds."""
     if obj["kind"] in ("GitSource", "CronJob"):
         return acts(obj)
-    return obj["kind"] not in ("Workload", "Instance") or coordinates(object_of(obj))
+    return obj["kind"] not in ("Workload", "Instance") or (not is_task(obj) and coordinates(object_of(obj)))
 
 
 def launcher_path() -> Path:

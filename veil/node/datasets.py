@@ -17,11 +17,13 @@ from veil.types import Clock, ClusterId, ObjectId, namespace_of
 from veil.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 
 
-def facts_of(view: NodeView, owns: Callable[[ObjectId], bool]) -> WorkloadFacts:
+def facts_of(
+    view: NodeView, owns: Callable[[ObjectId], bool], task_name: Callable[[ObjectId], str] = lambda of: ""
+) -> WorkloadFacts:
     """Returns what the node's copy of the chain says of workloads."""
     return WorkloadFacts(
         owners=lambda workload: view.access.confirmed_owners(namespace_of(workload)),
-        called=lambda workload: "/".join(view.names(workload)),
+        called=lambda workload: task_name(workload) or "/".join(view.names(workload)),
         is_own=owns,
     )
 

@@ -59,6 +59,8 @@ class Duties:
         self._parts = parts
         self.figures = FigureFilter()
         """Hides the figures of the Instances here, as a filter of the handler that writes the log."""
+        if (slots := parts.work.hosting.slots) is not None:
+            slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
         self.server = ""
         """The API's URL, once it listens."""
@@ -185,7 +187,8 @@ class Duties:
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
         self.figures.learn(one.resources for one in desired.values())
-        self._parts.work.hosting.agent.set_desired(desired, ended, grace=grace)
+        hosting = self._parts.work.hosting
+        (hosting.slots or hosting.agent).set_desired(desired, ended, grace=grace)
 
     async def _sync_placement(self) -> None:
         store, placement = self._parts.state.store, self._parts.work.placement

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from veil.manifest.ending import is_to_end
 from veil.manifest.steering import has_data
+from veil.manifest.task_pools import is_task
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import Periodic
 from veil.node.parts.circles import Duty
@@ -64,11 +65,16 @@ def wake_on_changes(
             wake(Duty.SERVICES)
 
     projection.subscribe(chain_moved)
-    store.subscribe("Service", service_changed)
-    store.subscribe("Workload", workload_changed)
-    store.subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
+
+    def subscribe(kind: str, callback: Callable[[WatchEvent], None]) -> None:
+        """Tasks of pools have a loop of their own, and change too often for the others."""
+        store.subscribe(kind, lambda event: None if is_task(event.object) else callback(event))
+
+    subscribe("Service", service_changed)
+    subscribe("Workload", workload_changed)
+    subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
     for kind in by_kind:
-        store.subscribe(kind, lambda event: wake(*by_kind[event.object["kind"]]))
+        subscribe(kind, lambda event: wake(*by_kind[event.object["kind"]]))
 
 
 def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:

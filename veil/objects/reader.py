@@ -21,6 +21,7 @@ from veil.identity import peer_id_text
 from veil.manifest.claims import require_readable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import ANCHORED_KINDS
+from veil.manifest.task_pools import is_task
 from veil.mesh.ports import Member, Mesh
 from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch
@@ -159,11 +160,11 @@ class ChainReader:
         kind, metadata = event.object["kind"], event.object["metadata"]
         if kind == "Namespace":
             self._lives_as_of = -1
-        if event.type != "MODIFIED":
+        if not is_task(event.object) and (event.type != "MODIFIED" or is_task(event.before or {})):
             name = (metadata.get("namespace", ""), metadata["name"])
             key = (KINDS[kind], object_id(name[1], "") if kind == "Namespace" else object_id(*name))
             self._due[key] = None
-            if event.type == "ADDED":
+            if event.type != "DELETED":
                 self._stored[key] = name
             else:
                 self._stored.pop(key, None)

@@ -105,7 +105,7 @@ def split(obj: Obj) -> ObjectParts:
         rules = PlacementRules(organisations=organisations.as_bytes(spec.get(organisations.FIELD, ())))
         body = Body(spec=rest) if rest else None
         return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body, rules=rules)
-    template, resources = _without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
+    template, resources = without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
         public["strategy"] = spec["strategy"]
@@ -131,8 +131,8 @@ def split(obj: Obj) -> ObjectParts:
     )
 
 
-def _without_figures(template: Obj, *, was_reserved_only: bool) -> tuple[Obj, Resources]:
-    """Requests that only repeat what a node showed as reserved are not sealed as their author's."""
+def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[Obj, Resources]:
+    """Returns a copy of the template and its figures apart. Requests that only repeat what was reserved are not the author's."""
     written = written_in(template)
     figures = {one["name"]: _figures(written[one["name"]]) for one in lasting(template)}
     if was_reserved_only and written == reserved_in(template):

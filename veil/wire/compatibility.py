@@ -69,4 +69,5 @@ SINGLE_RUNS = ReleaseFeature((0, 8, 0))  # the committee remembers who held a re
 SHARED_METADATA = ReleaseFeature((0, 8, 0))  # home nodes share annotations, and honour finalizers and owner references
 SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
 TAKEOVERS = ReleaseFeature((0, 8, 0))
+TASK_POOLS = ReleaseFeature((0, 8, 0))  # a replica can be a slot for tasks
 TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs

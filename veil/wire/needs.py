@@ -36,6 +36,7 @@ class Feature(StrEnum):
     LOOSE_NAMES = "loose-names"
     """A pod cannot have the name of one of its hosts, headers, files or containers."""
     LONG_SEARCH_LIST = "long-search-list"
+    TASK_SLOTS = "task-slots"
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):

@@ -49,6 +49,8 @@ class Logs:
         self._indexes: dict[Path, LogIndex] = {}
         self._rotations: Counter[Path] = Counter()
         self._locks = ThreadLocks()
+        self.spared: set[str] = set()
+        """The Instances whose files stay when they are removed (:mod:`veil.agent.logs.kept`)."""
 
     def _lock(self, path: Path) -> Lock:
         """Returns the lock of a file's container. Observing, rotating and putting aside exclude each other.
@@ -83,22 +85,26 @@ class Logs:
         home = self.paths.instance(instance)
         below = f"{home}/"
         paths = [path for path in self._indexes.copy() if str(path).startswith(below)]
+        for path in paths if instance in self.spared else ():
+            self._observe(path, self._clock.now_s())
         for path in paths:  # first, so that only a rotation that has begun is waited for
             del self._indexes[path]
         for path in paths:
             with self._lock(path):
                 self._rotations.pop(path, None)
-        shutil.rmtree(home, ignore_errors=True)
+        if instance not in self.spared:
+            shutil.rmtree(home, ignore_errors=True)
 
     def instances(self) -> set[str]:
-        """Returns the Instances that have logs here."""
-        return {path.name for path in self.paths.root.iterdir()} if self.paths.root.is_dir() else set()
+        """Returns the Instances that have logs here, but for the spared ones."""
+        return {path.name for path in self.paths.root.iterdir()} - self.spared if self.paths.root.is_dir() else set()
 
     def adopt(self) -> None:
         """Know the files that an agent before this one left. Blocks."""
         for stream in STREAMS:
             for path in self.paths.root.glob(f"*/*/{stream}.log"):
-                self._know(path)
+                if path.parent.parent.name not in self.spared:
+                    self._know(path)
 
     def observe(self, now_s: float) -> None:
         """Note what has come in all files. Blocks for some microseconds each."""

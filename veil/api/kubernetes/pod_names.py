@@ -16,9 +16,12 @@ def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
         workload = store.find("Workload", namespace, before)
         if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
             return None
-    wanted = workload["metadata"]["name"], int(replica)
-    mine = [one for one in store.list("Instance", namespace) if (one["spec"]["workload"], one["spec"]["replica"]) == wanted]
+    mine = store.grouped("Instance", _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
     return max(mine, key=lambda one: int(one["spec"]["generation"]), default=None)
+
+
+def _replica_of(instance: Obj) -> tuple[object, ...]:
+    return instance["metadata"]["namespace"], instance["spec"].get("workload"), instance["spec"].get("replica")
 
 
 def possible(instance: Obj) -> tuple[str, str]:

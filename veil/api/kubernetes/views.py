@@ -20,6 +20,7 @@ from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
+from veil.manifest.task_pools import is_pool
 from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients
@@ -126,7 +127,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 def is_shown(kind: Kind, obj: Obj) -> bool:
     """True if a stored object is one of ``kind``: several kinds share the Workloads out."""
     if kind is POD:
-        return not is_deleted(obj)
+        return not is_deleted(obj) and not is_pool(obj)
     if kind.resource == REPLICASETS:
         return deployments.holds(obj["spec"]["workload"])
     if kind.resource == CONTROLLERREVISIONS:

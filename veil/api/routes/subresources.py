@@ -17,6 +17,7 @@ from veil.api.verbs import patched
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
+from veil.manifest.task_pools import is_pool
 from veil.types import Obj
 
 
@@ -126,6 +127,8 @@ class Subresources:
             return reply(shown)
         if live["spec"].get("everyNode"):
             raise Forbidden(f"{target.name} runs one replica on each node", hint="use its nodeSelector to select fewer nodes")
+        if is_pool(live):
+            raise Forbidden(f"{target.name} is a TaskPool, whose slots follow its tasks", hint="change minSlots and maxSlots")
         if request.method not in ("PUT", "PATCH"):
             raise not_allowed()
         if request.method == "PUT":

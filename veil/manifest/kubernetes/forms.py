@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from veil.manifest import autoscalers, schemas
+from veil.manifest import autoscalers, schemas, task_pools
 from veil.manifest.fates.fields import Fate, Treatment
 from veil.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_metadata, unhonoured, without_usual
 from veil.manifest.fates.messages import table
@@ -237,6 +237,16 @@ FORMS = (
         as_is,
         volume_claims.form_schema,
         ignored=volume_claims.ignored,
+    ),
+    KubernetesForm(
+        API_VERSION,
+        task_pools.KIND,
+        "Workload",
+        task_pools.workload_of,
+        task_pools.pool_of,
+        task_pools.written_at,
+        task_pools.schema,
+        task_pools.is_pool,
     ),
     _flat("ConfigMap"),
     _flat("Secret", _with_texts),

@@ -195,7 +195,7 @@ def template_schema(workload: Schema) -> Schema:
     fields = workload["properties"]["spec"]["properties"]
     template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
     metadata = template.pop("metadata")
-    for name in ("network", "fencing", "runtimeClass", "backoffLimit"):
+    for name in ("network", "fencing", "runtimeClass", "backoffLimit", "taskPool"):
         del template[name]
     for kind in ("containers", "initContainers"):
         items = template[kind]["items"]

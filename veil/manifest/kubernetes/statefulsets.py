@@ -16,6 +16,7 @@ from veil.manifest.kubernetes.pods import NUMBER, described
 from veil.manifest.kubernetes.volume_claims import FIELDS, LOCAL, asked_of, is_for_one_pod, unmet
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
+from veil.manifest.task_pools import is_pool
 from veil.manifest.values.located import Path
 from veil.types import Obj
 from veil.wire.scalars import LABELS_MAX
@@ -39,7 +40,7 @@ OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector", "serviceName", T
 def holds(workload: Obj) -> bool:
     """True if the Workload is shown as a StatefulSet."""
     spec = workload.get("spec") or {}
-    return bool(spec.get("ordered")) and not is_to_end(spec)
+    return bool(spec.get("ordered")) and not is_to_end(spec) and not is_pool(workload)
 
 
 def workload_of(statefulset: Obj) -> Obj:

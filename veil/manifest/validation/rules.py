@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from veil.errors import LimitExceeded
-from veil.manifest import autoscalers, own_names
+from veil.manifest import autoscalers, own_names, task_pools
 from veil.manifest.ending import ends
 from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
@@ -84,6 +84,7 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         yield from contradictions(spec, is_single=is_bare(spec))
         yield from _everywhere(spec)
         yield from _bare(spec)
+        yield from task_pools.broken(obj)
         yield from _data(spec)
         yield from _runtime_class(spec)
         yield from _strategy(spec.get("strategy", {}))

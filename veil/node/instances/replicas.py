@@ -16,6 +16,7 @@ from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
+from veil.manifest.task_pools import is_task
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, kept_out
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.ranking import shard_of
@@ -44,6 +45,11 @@ def instances_of(store: ObjectStore, workload: ObjectId) -> list[Obj]:
     return store.grouped("Instance", object_of).of(workload)
 
 
+def placed_instances(store: ObjectStore) -> list[Obj]:
+    """Returns the Instances that rounds place: all but the tasks of pools."""
+    return store.grouped("Instance", is_task).of(False)
+
+
 def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
     """Returns every replica with an Instance object here, of the shards coordinated here, but for those that end."""
     return [one for one, ends in _replicas(store, coordinates) if not ends]
@@ -63,8 +69,8 @@ def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[Wa
         yield replica, "deletionTimestamp" in metadata
 
 
-def _shard_of(instance: Obj) -> Shard:
-    return shard_of(object_of(instance))
+def _shard_of(instance: Obj) -> Shard | None:
+    return None if is_task(instance) else shard_of(object_of(instance))
 
 
 def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
@@ -73,7 +79,7 @@ def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home
     Whether one is to end is that node's affair, too.
     """
     is_home = cache(is_home)
-    for instance in store.list("Instance"):
+    for instance in placed_instances(store):
         of, metadata = object_of(instance), instance["metadata"]
         if not coordinates(of) and not is_home(of):
             store.delete("Instance", metadata["namespace"], metadata["name"])
@@ -103,7 +109,7 @@ class BoundTemplates:
         before, self._read, found = self._read, {}, []
         for binding in bindings:
             key = (binding.template, binding.resources, binding.workload, binding.replica)
-            self._read[key] = before.get(key) or (_template(binding, body_in), resources_in(binding.resources))
+            self._read[key] = before.get(key) or (template_of(binding, body_in), resources_in(binding.resources))
             found.append(self._read[key])
         return found
 
@@ -159,7 +165,7 @@ def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> 
     return not caught_up or (row is not None and not row.deleting)
 
 
-def _template(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:
+def template_of(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:
     """Returns the binding's template; empty if the owner published none, and the agent then says that it cannot be run."""
     try:
         spec = body_in(binding.template).spec

@@ -13,12 +13,13 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from veil.identity import peer_id_text
+from veil.identity import parse_peer_id, peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.task_pools import is_task
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
-from veil.node.instances.replicas import instances_of, object_of
+from veil.node.instances.replicas import instances_of, object_of, placed_instances
 from veil.objects.metadata.notes import following
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
@@ -79,6 +80,8 @@ class InstanceReports:
         self._runners: dict[NamespaceId, Counter[PeerId]] = {}
         self._held: dict[PeerId, Counter[ObjectId]] = {}
         """How many replicas of each workload each node holds, by ``_said``."""
+        self._tasks: dict[ObjectId, dict[ReplicaKey, tuple[PeerId, InstanceStatus]]] = {}
+        """The runs of tasks that have a slot and have not ended."""
         self._subscribers: list[Callable[[ObjectId], None]] = []
         self._words: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
@@ -163,6 +166,26 @@ class InstanceReports:
         for callback in self._subscribers if said != before else ():
             callback(of)
 
+    def note_task(self, run: Obj, is_there: bool) -> None:
+        """Notes that the Instance of a task was written or removed. Only what goes wrong with it becomes an Event."""
+        of, status = object_of(run), run["status"]
+        key, runs = _replica(of, (run["spec"]["generation"], run["spec"]["replica"])), self._tasks.pop(of, {})
+        runs.pop(key, None)
+        if is_there and "peer" in status and not observed_of(run).has_ended:
+            runs[key] = parse_peer_id(status["peer"]), InstanceStatus(phase=status["phase"], ready=status["ready"])
+        if runs:
+            self._tasks[of] = runs
+        if is_there and status["reason"] and status["reason"] not in USUAL and not observed_of(run).has_ended:
+            self.events.note(run, status["reason"], status["message"], status.get("node", ""), usual=False)
+        for callback in self._subscribers:
+            callback(of)
+
+    def places_of(self, of: ObjectId) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        """Returns node and status of each replica that has a node, of a workload or a task."""
+        said = self._said.get(of, {}).items()
+        placed = {_replica(of, one): (PeerId(bound.leaf.peer), status) for one, (status, bound) in said if bound is not None}
+        return placed | self._tasks.get(of, {})
+
     def subscribe(self, callback: Callable[[ObjectId], None]) -> None:
         """Has ``callback`` (quick, raises nothing) called with a workload whenever something else is said of its replicas."""
         self._subscribers.append(callback)
@@ -245,7 +268,7 @@ class InstanceReports:
         now_s, known = self._clock.monotonic_s(), {}
         unshown = {(of, one) for of, said in self._said.items() for one in said}
         unplaced: set[ObjectId] = set()
-        for obj in self._store.list("Instance"):
+        for obj in placed_instances(self._store):
             of, key = object_of(obj), _key(obj)
             known[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
             unshown.discard((of, one := (obj["spec"]["generation"], obj["spec"]["replica"])))
@@ -308,6 +331,8 @@ class InstanceReports:
 
     def _changed(self, event: WatchEvent) -> None:
         obj = event.object
+        if is_task(obj):
+            return
         if obj["kind"] == "Namespace":
             self._due_namespaces.add(obj["metadata"]["name"])
         elif obj["kind"] == "Instance":
@@ -329,7 +354,7 @@ class InstanceReports:
         for key in sorted(self._due):
             if (workload := self._store.find("Workload", *key)) is None:
                 self._computed.pop(key, None)
-            if workload is None or self._refresh(workload):
+            if workload is None or is_task(workload) or self._refresh(workload):
                 self._due.discard(key)
 
     def _refresh(self, workload: Obj) -> bool:
@@ -362,17 +387,7 @@ class InstanceReports:
             self.is_writing_status = False
 
     def _status(self, status: InstanceStatus, bound: AnyBound | None, before: Obj) -> Obj:
-        shown: Obj = {
-            "phase": status.phase,
-            "reason": status.reason,
-            "message": status.message,
-            "restarts": status.restarts,
-            "exitCode": status.exit_code,
-            "ready": status.ready,
-            "observedAt": rfc3339(status.observed_s) if status.observed_s else before.get("observedAt", ""),
-        }
-        if status.started_s:
-            shown["startedAt"] = rfc3339(status.started_s)
+        shown = plain_status(status, before)
         if bound is not None:
             peer = PeerId(bound.leaf.peer)
             node = self._projection.node(peer)
@@ -385,7 +400,11 @@ class InstanceReports:
                 shown["containers"] = containers
             if isinstance(bound, Bound):
                 shown["placement"] |= {"sequence": bound.sequence, "root": bound.root.hex()}
-        shown["conditions"] = _conditions(status, bound, before.get("conditions", []), self._clock.now_s())
+        placed_by = "" if bound is None else "Appended" if isinstance(bound, Bound) else "Countersigned"
+        agreed = None if bound is None else bound.leaf.checked
+        shown["conditions"] = instance_conditions(
+            status, placed_by, before.get("conditions", []), self._clock.now_s(), agreed=agreed
+        )
         return shown
 
 
@@ -396,15 +415,32 @@ _UNCHECKED = (
 )
 
 
-def _conditions(status: InstanceStatus, bound: AnyBound | None, before: list[Obj], now_s: float) -> list[Obj]:
-    placed = bound is not None
-    counts_by = "Appended" if isinstance(bound, Bound) else "Countersigned"
+def plain_status(status: InstanceStatus, before: Obj) -> Obj:
+    """Returns the fields of an Instance's status that say how it fares, and not where."""
+    shown: Obj = {
+        "phase": status.phase,
+        "reason": status.reason,
+        "message": status.message,
+        "restarts": status.restarts,
+        "exitCode": status.exit_code,
+        "ready": status.ready,
+        "observedAt": rfc3339(status.observed_s) if status.observed_s else before.get("observedAt", ""),
+    }
+    if status.started_s:
+        shown["startedAt"] = rfc3339(status.started_s)
+    return shown
+
+
+def instance_conditions(
+    status: InstanceStatus, placed_by: str, before: list[Obj], now_s: float, *, agreed: bool | None = None
+) -> list[Obj]:
+    """Returns an Instance's conditions. ``placed_by`` is empty without a node, and ``agreed`` None without a decision."""
+    placed = bool(placed_by)
     wanted = [
-        ("Placed", placed, counts_by if placed else (status.reason or "Pending"), "" if placed else status.message),
+        ("Placed", placed, placed_by or status.reason or "Pending", "" if placed else status.message),
         ("Ready", status.ready, status.reason or status.phase, status.message),
     ]
-    if bound is not None:
-        agreed = bound.leaf.checked
+    if agreed is not None:
         wanted.append(("DecryptionChecked", agreed, *(_CHECKED if agreed else _UNCHECKED)))
     old = {entry["type"]: entry for entry in before}
     shown = []

@@ -24,11 +24,14 @@ from veil.config import NodeSettings
 from veil.errors import StorageUnavailable, VeilError
 from veil.manifest.sidecars import lasting
 from veil.node.instances.replicas import BoundTemplates
+from veil.node.instances.slot_rules import binding_of
 from veil.node.runtimes import make_runtime
 from veil.runtime.ports import Container, Runtime
 from veil.store.journal import Binding, Journal
 from veil.store.journal.restarts import RunEnd
 from veil.types import ReplicaKey
+from veil.wire.codec import decode
+from veil.wire.peers.tasks import HostedTask
 
 log = logging.getLogger(__name__)
 
@@ -44,7 +47,9 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
         with ExitStack() as stack:
             try:
                 journal = stack.enter_context(closing(Journal(settings.directory / "journal.db")))
-                shutdown = Shutdown(runtime, settings.name, journal.restarts, hooks_in(journal.bindings.all()))
+                tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())
+                bindings = [*journal.bindings.all(), *(binding_of(one.order, one.namespace) for one in tasks)]
+                shutdown = Shutdown(runtime, settings.name, journal.restarts, hooks_in(bindings))
             except VeilError as error:
                 log.warning("containers are stopped without their preStop: %s", error.message)
                 shutdown = Shutdown(runtime, settings.name, None, ())

@@ -25,6 +25,7 @@ from veil.node.roles.capability import RolesCapability
 from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
+from veil.node.tasks.capability import TasksCapability
 from veil.types import Obj
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
@@ -36,6 +37,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     OwnersCapability,
     SignInCapability,
     PoolsCapability,
+    TasksCapability,
     RenewalCapability,
     InvitationsCapability,
     OverviewCapability,

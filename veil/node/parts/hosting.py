@@ -6,6 +6,7 @@ from veil.agent.plan.builds import Builds
 from veil.agent.ports import InstanceRunner, UseMeter
 from veil.agent.volumes.data_directories import KeptData
 from veil.node.conditions.health import Condition
+from veil.node.instances.slots import Slots
 from veil.node.loop import Periodic
 from veil.placement.ports import CapacityPort
 from veil.services.supervisor import CarrierSupervisor
@@ -32,6 +33,11 @@ class Hosting(Protocol):
 
     @property
     def agent(self) -> InstanceRunner: ...
+
+    @property
+    def slots(self) -> Slots | None:
+        """Passes the desired Instances on to the agent; None where the node holds no slots of task pools."""
+        ...
 
     @property
     def meter(self) -> UseMeter: ...

@@ -24,6 +24,7 @@ from veil.node.conditions.limits import LimitReadings
 from veil.node.datasets import NodeDatasets, facts_of
 from veil.node.grants import Grants
 from veil.node.image_grants import ImagesGiven
+from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.parts.circles import Circles
@@ -41,11 +42,32 @@ from veil.node.runtimes import (
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.ports import Runtime
 from veil.types import ObjectId, ReplicaKey
+from veil.wire.codec import decode
+from veil.wire.merkle import leaf_hash
 from veil.wire.needs import MachineNeeds
 from veil.wire.offers import NodeOffers
+from veil.wire.peers.tasks import TASKS
+from veil.wire.placement.rounds import Leaf
 from veil.wire.site_rules import SiteRefusal
 
 log = logging.getLogger(__name__)
+
+
+def _slot_node(base: Foundation, state: ClusterState, circles: Circles) -> SlotNode:
+    def leaf(key: ReplicaKey) -> bytes:
+        binding = base.journal.bindings.get(*key)
+        return leaf_hash(decode(binding.leaf, Leaf)) if binding is not None else b""
+
+    return SlotNode(
+        table=base.journal.hosted_tasks,
+        clock=base.clock,
+        classes=base.classes,
+        leaf=leaf,
+        life=state.view.life,
+        is_home=lambda peer, key: bool(state.view.access.told(TASKS, peer, key.namespace_id)),
+        on_status=circles.status_changed,
+        on_gone=circles.instance_gone,
+    )
 
 
 class MachineHosting:
@@ -71,14 +93,14 @@ class MachineHosting:
         self.builds = Builds(runtime, registries_of(settings))
         self.services = make_services(settings, circles.services_waker())
         networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(base.identity.peer_id))
-        facts = facts_of(state.view, state.viewpoint.owns)
+        facts = facts_of(state.view, state.viewpoint.owns, lambda task: self.slots.name_of(task))
         self._datasets = NodeDatasets(settings, base.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
         self.agent = Agent(
             runtime,
             base.journal,
             base.clock,
             directory / "logs",
-            circles.status_changed,
+            lambda key, status: self.slots.status_changed(key, status),
             setup=AgentSetup(
                 node=settings.name,
                 volumes=Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs),
@@ -89,8 +111,9 @@ class MachineHosting:
                 classes=base.classes,
                 datasets=self._datasets.guard,
             ),
-            on_gone=circles.instance_gone,
+            on_gone=lambda key: self.slots.gone(key),
         )
+        self.slots: Slots = Slots(_slot_node(base, state, circles), self.agent)
         self.capacity = MeasuredCapacity(
             base.clock,
             directory,
@@ -152,6 +175,7 @@ class MachineHosting:
 
     async def close(self) -> None:
         await self.agent.close()
+        self.slots.close()
         if self.services is not None:
             await self.services.close()
 

@@ -40,6 +40,8 @@ RECORDS = "pods"
 class PodHosting:
     """Implements :class:`veil.node.parts.hosting.Hosting` in ``namespace``. It gives nothing of the cluster's machines."""
 
+    slots = None
+
     def __init__(
         self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, circles: Circles
     ) -> None:

@@ -12,6 +12,7 @@ from veil.manifest.network.network_policies import PolicyTable
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, NameTable, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
+from veil.manifest.task_pools import is_task
 from veil.node.instances.replicas import object_of
 from veil.node.instances.reports import InstanceReports
 from veil.store.ahead import Key
@@ -117,7 +118,7 @@ class KnownNames:
     def _stored(self, event: WatchEvent) -> None:
         kind, name = event.object["kind"], event.object["metadata"]["name"]
         known = self._known.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
-        if known is not None and known.written is not None and not event.is_of_status:
+        if known is not None and known.written is not None and (is_task(event.object) or not event.is_of_status):
             known.written.add((kind, name))
 
     def _projected(self, key: Key) -> None:
@@ -148,9 +149,9 @@ class KnownNames:
     def ready(self, of: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
         """Returns a workload's ready replicas, as winners have said. ``unready``: also those that only run."""
         found = self._ready.get((of, unready)) or tuple(
-            ReadyReplica(peer=bound.leaf.peer, generation=generation, replica=replica)
-            for (generation, replica), (status, bound) in sorted(self._reports.said_of(of).items(), key=lambda one: one[0])
-            if bound is not None and (status.ready or (unready and status.phase == "Running"))
+            ReadyReplica(peer=peer, generation=key.generation, replica=key.replica)
+            for key, (peer, status) in sorted(self._reports.places_of(of).items())
+            if status.ready or (unready and status.phase == "Running")
         )
         if found:
             self._ready[of, unready] = found
@@ -221,7 +222,7 @@ class KnownNames:
                 objects = self._start_over(namespace, known)
             else:
                 objects = {
-                    kind: {name: self._store.find(kind, known.name, name) for of, name in written if of == kind}
+                    kind: {name: self._named(self._store.find(kind, known.name, name)) for of, name in written if of == kind}
                     for kind in READ_KINDS
                 }
             self._follow(known, known.table.update(objects["Workload"], objects["Service"]))
@@ -256,16 +257,23 @@ class KnownNames:
             known.policy_table = PolicyTable(known.name, partial(self._runners, known.name))
             return known.policy_table.update(self._objects("Workload", namespace), policies, unread=unread)
         by_id = self._store.grouped("Workload", object_of)
-        moved = {str(one["metadata"]["name"]): one for of in known.moved for one in by_id.of(of)}
+        moved = {str(one["metadata"]["name"]): self._named(one) for of in known.moved for one in by_id.of(of)}
         return known.policy_table.update({**objects["Workload"], **moved}, policies, unread=unread)
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
         """Returns the nodes that hold a workload's replicas, as far as winners have said."""
-        said = self._reports.said_of(object_id(namespace, workload)).values()
-        return tuple(sorted({PeerId(bound.leaf.peer) for _, bound in said if bound is not None}))
+        return tuple(sorted({peer for peer, _ in self._reports.places_of(object_id(namespace, workload)).values()}))
+
+    def _named(self, obj: Obj | None) -> Obj | None:
+        """A task has a name only while it has a slot: thousands that wait or have ended would push other names out."""
+        return None if obj is not None and is_task(obj) and not self._reports.places_of(object_of(obj)) else obj
 
     def _objects(self, kind: str, namespace: NamespaceId) -> dict[str, Obj]:
-        return {str(one["metadata"]["name"]): one for one in self._store.grouped(kind, _namespace_of).of(namespace)}
+        return {
+            str(one["metadata"]["name"]): one
+            for one in self._store.grouped(kind, _namespace_of).of(namespace)
+            if self._named(one)
+        }
 
 
 def _namespace_of(obj: Obj) -> NamespaceId:

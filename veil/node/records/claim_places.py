@@ -21,6 +21,7 @@ from veil.manifest.steering import (
     restoring_of,
     same_places,
 )
+from veil.manifest.task_pools import is_task
 from veil.node.records.batch import look_at
 from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
 from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
@@ -66,7 +67,7 @@ class ClaimPlaces:
         await look_at(filter(None, map(self._noted, self._mine())), write, for_what="where its data is")
 
     def _mine(self) -> list[Obj]:
-        return [one for one in self._store.list("Workload") if has_data(one["spec"]) and self._acts(one)]
+        return [one for one in self._store.list("Workload") if not is_task(one) and has_data(one["spec"]) and self._acts(one)]
 
     def _bound(self, workloads: Iterable[Obj]) -> list[Obj]:
         """Returns the claims that have no node yet and can get one, with it.

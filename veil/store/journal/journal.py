@@ -22,6 +22,7 @@ from veil.store.journal.schema import MIGRATIONS
 from veil.store.journal.shares import StoredShares
 from veil.store.journal.signed import SignedLeaves
 from veil.store.journal.single_runs import SingleRunProofs
+from veil.store.journal.tasks import HostedTasks, TaskObjects
 
 
 class Journal:
@@ -41,6 +42,8 @@ class Journal:
         self.restarts = RestartCounts(self._database)
         self.shares = StoredShares(self._database)
         self.pending = PendingTransactions(self._database)
+        self.task_objects = TaskObjects(self._database)
+        self.hosted_tasks = HostedTasks(self._database)
         self.id = self._identify()
         """16 random bytes, made with the file: a journal that was lost and begun anew has another."""
 

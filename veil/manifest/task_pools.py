@@ -1,0 +1,162 @@
+"""A TaskPool is a form of a Workload whose replicas are slots: they reserve room, and run nothing of their own. Pure.
+
+Its bounds are labels of the Workload, so that a change of them replaces no slot.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from veil.errors import InvalidInput
+from veil.manifest import schemas
+from veil.manifest.values.located import Path
+from veil.manifest.values.selectors import by_labels
+from veil.types import Obj
+
+KIND = "TaskPool"
+
+POOL = "taskPool"
+"""A slot's template has this field. The status of a task, and of its Instances, names their pool in it."""
+
+SLOTS_MAX = 100
+IDLE_MAX_S = 86400
+
+_NO_IMAGE = "veil.dev/slot"
+_OF_TEMPLATE = ("volumes", "runtimeClassName")
+
+
+class _Bound(NamedTuple):
+    label: str
+    default: int
+    most: int
+    description: str
+
+
+_BOUNDS = {
+    "minSlots": _Bound("veil.dev/min-slots", 0, SLOTS_MAX, "How many slots stay without any task. Public."),
+    "maxSlots": _Bound("veil.dev/max-slots", 1, SLOTS_MAX, "To how many slots the pool grows while tasks wait. Public."),
+    "idleSeconds": _Bound("veil.dev/idle-seconds", 300, IDLE_MAX_S, "How long a slot stays after its last task. Public."),
+}
+_FIELDS = {bound.label: field for field, bound in _BOUNDS.items()}
+
+
+class PoolBounds(NamedTuple):
+    """Holds how many slots a pool may have, and how long an empty one stays."""
+
+    least: int
+    most: int
+    idle_s: int
+
+
+def is_pool(obj: Obj) -> bool:
+    """True for the Workload of a TaskPool, and for the Instances that are its slots."""
+    return _BOUNDS["maxSlots"].label in (obj.get("metadata", {}).get("labels") or ())
+
+
+def is_task(obj: Obj) -> bool:
+    """True for a Workload or an Instance that runs in a pool. It is in one node's journal, and not on the chain."""
+    return POOL in (obj.get("status") or ())
+
+
+def bounds_of(pool: Obj) -> PoolBounds:
+    """Returns a stored pool's bounds, with the default for a label that is out of range."""
+    found = ((_figure(pool, bound), bound) for bound in _BOUNDS.values())
+    return PoolBounds(*(bound.default if figure is None else figure for figure, bound in found))
+
+
+def _figure(pool: Obj, bound: _Bound) -> int | None:
+    text = pool["metadata"]["labels"].get(bound.label, "")
+    return int(text) if text.isdecimal() and int(text) <= bound.most else None
+
+
+def workload_of(pool: Obj) -> Obj:
+    """Returns the Workload that a TaskPool stands for. What is malformed is left to the Workload's schema."""
+    new = {name: part for name, part in pool.items() if name != "status"} | {"kind": "Workload"}
+    metadata, spec = pool.get("metadata"), pool.get("spec") or {}
+    if not (isinstance(metadata, dict) and isinstance(spec, dict) and isinstance(labels := metadata.get("labels") or {}, dict)):
+        return new
+    rest = {name: value for name, value in spec.items() if value is not None}
+    labels = labels | {bound.label: str(rest.pop(field, bound.default)) for field, bound in _BOUNDS.items()}
+    room = {"name": "slot", "image": rest.pop("image", _NO_IMAGE), "resources": {"requests": rest.pop("slot", {})}}
+    template = {name: rest.pop(name) for name in _OF_TEMPLATE if name in rest} | {"network": "none", "containers": [room]}
+    ours = {"confidential": True, "ordered": True, "parallel": True, "placement": rest.pop("placement", {})}
+    template[POOL] = {"selector": ""} | rest
+    return new | {"metadata": metadata | {"labels": labels}, "spec": ours | {"template": template}}
+
+
+def pool_of(workload: Obj) -> Obj:
+    """Returns a valid Workload as a TaskPool: the inverse of :func:`workload_of`."""
+    spec: Obj = dict(zip(_BOUNDS, bounds_of(workload), strict=True))
+    spec["placement"] = workload["spec"].get("placement", {})
+    if template := workload["spec"].get("template"):
+        room = template["containers"][0]
+        spec |= template.get(POOL, {}) | {name: template[name] for name in _OF_TEMPLATE if name in template}
+        spec |= {"slot": _size(room)} | ({"image": room["image"]} if room["image"] != _NO_IMAGE else {})
+    labels = {name: value for name, value in workload["metadata"]["labels"].items() if name not in _FIELDS}
+    metadata = {name: value for name, value in (workload["metadata"] | {"labels": labels}).items() if value != {}}
+    known = workload.get("status") or {}
+    status = {name: known[name] for name in ("observedGeneration", "conditions") if name in known}
+    status |= {"readySlots": known["readyReplicas"]} if "readyReplicas" in known else {}
+    status["slots"] = workload["spec"].get("replicas", 1)
+    return workload | {"kind": KIND, "metadata": metadata, "spec": spec, "status": status}
+
+
+def _size(room: Obj) -> Obj:
+    return dict(room.get("resources", {}).get("requests", {}))
+
+
+def broken(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Yields the rules of pools that a Workload breaks although its schema allows it."""
+    template = workload["spec"]["template"]
+    if not is_pool(workload) and POOL not in template:
+        return
+    if not (is_pool(workload) and POOL in template and workload["spec"].get("ordered")):
+        yield ("spec", "template", POOL), f"and the label {_BOUNDS['maxSlots'].label} belong to a {KIND}: write that kind"
+        return
+    for bound in (one for one in _BOUNDS.values() if _figure(workload, one) is None):
+        yield ("metadata", "labels", bound.label), f"must be a whole number from 0 to {bound.most}"
+    if (bounds := bounds_of(workload)).least > bounds.most:
+        yield ("metadata", "labels", _BOUNDS["minSlots"].label), f"is more than maxSlots, which is {bounds.most}"
+    if not _size(template["containers"][0]).keys() >= {"cpu", "memory"}:
+        yield ("spec", "template", "containers", 0, "resources", "requests"), "needs cpu and memory: the size of one slot"
+    for index, volume in enumerate(template.get("volumes", ())):
+        if volume.keys().isdisjoint(("persistentVolumeClaim", "hostPath", "nfs", "dataset")):
+            yield ("spec", "template", "volumes", index), "must be a persistentVolumeClaim, hostPath, nfs or dataset: remove it"
+    try:
+        by_labels(template[POOL]["selector"])
+    except InvalidInput as error:
+        yield ("spec", "template", POOL, "selector"), error.message
+
+
+def written_at(path: Path) -> Path:
+    """Returns where a TaskPool has what a Workload has at ``path``."""
+    match path:
+        case ("metadata", "labels", str(label)) if label in _FIELDS:
+            return ("spec", _FIELDS[label])
+        case ("spec", "template", "containers", 0, "resources", "requests", *rest):
+            return ("spec", "slot", *rest)
+        case ("spec", "template", "containers", 0, *rest) | ("spec", "template", "taskPool", *rest) | ("spec", "template", *rest):
+            return ("spec", *rest)
+    return path
+
+
+def schema() -> schemas.Schema:
+    """Returns the schema of a TaskPool, made of the Workload's, for clients that ask which fields there are."""
+    whole = schemas.schema("Workload")
+    spec = whole["properties"]["spec"]["properties"]
+    template = spec["template"]["properties"]
+    requests = template["containers"]["items"]["properties"]["resources"]["properties"]["requests"]
+    fields = {
+        **template[POOL]["properties"],
+        **{name: {"type": "integer", "default": one.default, "description": one.description} for name, one in _BOUNDS.items()},
+        "slot": requests | {"description": "What one slot reserves. Tasks share it by their own requests."},
+        "volumes": template["volumes"] | {"description": "The claims, datasets and directories of nodes that tasks may mount."},
+        "image": {"type": "string", "description": "With a dataset: an image that its site has approved. No slot runs it."},
+        "runtimeClassName": template["runtimeClassName"],
+        "placement": spec["placement"],
+    }
+    properties = whole["properties"] | {
+        "kind": {"type": "string", "description": KIND},
+        "spec": {"type": "object", "description": "Which tasks the pool runs, and in what room.", "properties": fields},
+        "status": {"type": "object", "description": "How many slots it has, and how many of them are ready."},
+    }
+    return whole | {"description": "Reserved room in which Pods and Jobs run without a placement.", "properties": properties}

@@ -1,0 +1,99 @@
+"""Says what a task may have of its slot. Only the slot counts, so no answer depends on the room of its node. Pure."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+
+from msgspec import structs
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.manifest.kubernetes.volume_claims import named_claims
+from veil.manifest.machine_needs import needs_of
+from veil.manifest.runtime_class import class_of
+from veil.manifest.sidecars import lasting
+from veil.node.instances.replicas import template_of
+from veil.store.journal import Binding
+from veil.types import Figures, Generation, Obj
+from veil.wire.codec import decode
+from veil.wire.objects import Body, Resources, object_id
+from veil.wire.peers.tasks import TaskOrder
+
+RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": "nvidia.com/gpu"}
+
+
+def exceeded(room: Figures, sizes: Iterable[Figures]) -> str:
+    """Returns a resource of which ``sizes`` together have more than ``room``; empty if they fit."""
+    sizes = list(sizes)
+    return next((word for name, word in RESOURCES.items() if sum(getattr(one, name) for one in sizes) > getattr(room, name)), "")
+
+
+def lacking(slot: Obj, task: Obj) -> str:
+    """Returns what a task's template needs of a node, and the slot's template was not placed for; empty for nothing."""
+    has, needs = needs_of(slot), needs_of(task)
+    absent = [
+        *(f"the claim {name}" for name in named_claims(task) if name not in named_claims(slot)),
+        *(f"the dataset {name}" for name in needs.datasets if name not in has.datasets),
+        *(f"the volume {path}" for path in (*needs.directories, *needs.nfs) if path not in (*has.directories, *has.nfs)),
+        *(f"the hostPort {port}" for port, _ in needs.ports),
+        *needs.shared,
+        *([f"the runtime class {class_of(task)}"] if class_of(task) not in ("", class_of(slot)) else []),
+    ]
+    return next(iter(absent), "")
+
+
+def binding_of(order: TaskOrder, namespace: str) -> Binding:
+    """Returns an order in the form in which a node has the replicas that it has won."""
+    return Binding(
+        object_id=object_id(namespace, order.workload),
+        generation=Generation(order.generation),
+        replica=order.replica,
+        state="bound",
+        resources=order.resources,
+        template=order.template,
+        expires_s=0,
+        workload=order.workload,
+        namespace=namespace,
+    )
+
+
+class SlotTask:
+    """Holds an order that its slot allows. Only its sender has validated it.
+
+    Raises WireInvalid, KeyError, TypeError, ValueError or AttributeError for any other order.
+    """
+
+    def __init__(self, order: TaskOrder, slot: DesiredInstance) -> None:
+        self._binding = binding_of(order, slot.namespace)
+        template, room = template_of(self._binding, partial(decode, kind=Body)), slot.resources.total()
+        figures = decode(order.resources, Resources).containers
+        self.asked = Resources(containers={one["name"]: figures[one["name"]] for one in lasting(template)})
+        if why := lacking(dict(slot.spec), template) or exceeded(room, [self.asked.total()]):
+            raise ValueError(f"the slot lacks {why}")
+        limits = {
+            name: structs.replace(
+                one, cpu_milli=one.cpu_milli or room.cpu_milli, memory_bytes=one.memory_bytes or room.memory_bytes
+            )
+            for name, one in self.asked.containers.items()
+        }
+        self._limits = Resources(containers=limits)
+        given = {one["claim"]["name"]: one for one in slot.spec.get("volumes", ()) if "claim" in one}
+        self._claims: dict[str, str] = {}
+        """The slot's volume for each claim among the task's volumes."""
+        for volume in (one for one in template.get("volumes", ()) if "claim" in one):
+            its = given[volume["claim"]["name"]]
+            volume["claim"] = its["claim"] | ({"readOnly": True} if volume["claim"].get("readOnly") else {})
+            self._claims[volume["name"]] = its["name"]
+        self.template = template | ({"runtimeClass": name} if (name := class_of(slot.spec)) else {})
+        self.containers = tuple(str(one["name"]) for one in template["containers"])
+
+    def within(self, slot: DesiredInstance) -> DesiredInstance:
+        """Returns the task as the agent runs it. It may start and run whenever its slot may."""
+        return replace(
+            slot,
+            key=self._binding.key,
+            workload=self._binding.workload,
+            spec=self.template,
+            resources=self._limits,
+            claims={volume: slot.claims[its] for volume, its in self._claims.items() if its in slot.claims},
+            has_claims=slot.has_claims or not self._claims,
+        )

@@ -1,0 +1,298 @@
+"""Stands between placement and the agent: placement sees slots and no task, and the agent sees tasks and no slot.
+
+The journal has a task before the agent does, and has its end before the agent forgets it. So it starts at most once.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Literal
+
+from msgspec import structs
+
+from veil.agent.agent import Agent
+from veil.agent.grace import Grace
+from veil.agent.logs.kept import KeptLog
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.references import MISSING
+from veil.agent.plan.runtime_classes import RuntimeClasses
+from veil.agent.status import invalid_template, object_missing, same, terminating, waiting_for_claim, waiting_for_coordinator
+from veil.errors import StorageUnavailable, WireInvalid
+from veil.manifest.datasets import datasets_of
+from veil.manifest.runtime_class import selecting
+from veil.manifest.task_pools import POOL
+from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded
+from veil.store.journal.tasks import HostedTasks
+from veil.types import Clock, ObjectId, PeerId, ReplicaKey
+from veil.wire.codec import decode, encode
+from veil.wire.objects import Resources
+from veil.wire.peers.tasks import SLOT_LOST, TASKS_PER_SLOT_MAX, HostedTask, TaskOrder, TaskReport
+from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
+
+log = logging.getLogger(__name__)
+
+Admission = Literal["accepted", "later", "no slot"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SlotNode:
+    """Holds what slots use of their node. ``on_status`` and ``on_gone`` hear of every Instance that is no task."""
+
+    table: HostedTasks
+    clock: Clock
+    classes: RuntimeClasses
+    leaf: Callable[[ReplicaKey], bytes]
+    """Returns the hash of a bound replica's leaf."""
+    life: Callable[[ObjectId], bytes]
+    is_home: Callable[[PeerId, ReplicaKey], bool]
+    on_status: Callable[[ReplicaKey, InstanceStatus], None]
+    on_gone: Callable[[ReplicaKey], None]
+
+
+@dataclass(slots=True)
+class _Present:
+    """A task of which the agent may have something."""
+
+    slot: ReplicaKey
+    task: SlotTask
+    status: InstanceStatus | None = None
+    has_ended: bool = False
+    """True once its programs have ended, so that its room is free."""
+
+
+class Slots:
+    """Holds this node's slots, and runs tasks in them. Its maker passes the agent's two callbacks on to it."""
+
+    def __init__(self, node: SlotNode, agent: Agent) -> None:
+        self.node = node
+        self._agent = agent
+        self.records: dict[ReplicaKey, HostedTask] = {}
+        self._active: dict[ReplicaKey, None] = {}
+        """The tasks whose records have no end."""
+        self._present: dict[ReplicaKey, _Present] = {}
+        self._ends: dict[ReplicaKey, TaskReport] = {}
+        """The ends that the journal does not have yet."""
+        self._slots: dict[bytes, DesiredInstance] = {}
+        self._said: dict[ReplicaKey, InstanceStatus] = {}
+        self._others: dict[ReplicaKey, DesiredInstance] = {}
+        self._ended: set[ReplicaKey] = set()
+        self._grace = Grace()
+        self._soon: asyncio.Handle | None = None
+        self.is_known = False
+        """True once the node has said which slots it holds."""
+        self.on_news: Callable[[ReplicaKey], None] = lambda key: None
+        """Is told of a task that has changed, or that has left its slot."""
+        self.on_figures: Callable[[Iterable[Resources]], None] = lambda resources: None
+        """Is told what a task asks for, before the agent can log it."""
+        for data in node.table.all():
+            self._remember(decode(data, HostedTask))
+
+    def close(self) -> None:
+        if self._soon is not None:
+            self._soon.cancel()
+
+    # placement's side
+
+    def set_desired(
+        self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
+    ) -> None:
+        """Does what :meth:`veil.agent.agent.Agent.set_desired` does. A slot that is left out ends its tasks."""
+        self._others = {key: one for key, one in desired.items() if POOL not in one.spec}
+        self._slots = {self.node.leaf(key): one for key, one in desired.items() if POOL in one.spec and not one.reserved}
+        self._ended, self._grace, self.is_known = set(ended), grace or Grace(), True
+        self._settle()
+
+    def holds(self, leaf: bytes) -> bool:
+        return leaf in self._slots
+
+    def name_of(self, task: ObjectId) -> str:
+        """Returns ``namespace/name`` of a task; empty for any other object."""
+        found = (one for key, one in self.records.items() if key.object_id == task)
+        return next((f"{one.namespace}/{one.order.workload}" for one in found), "")
+
+    # the home nodes' side
+
+    def admit(self, home: PeerId, order: TaskOrder) -> Admission:
+        """Accepts a task if its slot has room. One that the slot can never run ends at once. Raises StorageUnavailable."""
+        slot = self._slots.get(order.slot)
+        if slot is None or not self.node.is_home(home, slot.key):
+            return "no slot"
+        key, task = binding_of(order, slot.namespace).key, _read(order, slot)
+        if key in self.records or key in self._present or key in self._others or (task and not self._has_room(slot, task)):
+            return "later"
+        record = HostedTask(
+            order=order,
+            home=home,
+            namespace=slot.namespace,
+            life=self.node.life(key.object_id),
+            containers=task.containers if task else (),
+            datasets=datasets_of(task.template) if task else (),
+        )
+        self.node.table.write({key.text: encode(record)})
+        self._remember(record)
+        if task is not None:
+            self._enter(key, slot, task)
+        self._settle_soon()
+        return "accepted"
+
+    def _has_room(self, slot: DesiredInstance, task: SlotTask) -> bool:
+        """A sandbox takes memory for each container. A task that fits without that runs alone, rather than never."""
+        there = [one for one in self._present.values() if one.slot == slot.key]
+        asked = [task.asked, *(one.task.asked for one in there if not one.has_ended)]
+        if len(asked) > TASKS_PER_SLOT_MAX or len(there) >= 2 * TASKS_PER_SLOT_MAX:
+            return False
+        extra = self.node.classes.overhead_bytes(selecting(slot.spec))
+        room, *sizes = (one.total(overhead_bytes=extra) for one in (slot.resources, *asked))
+        return len(sizes) == 1 or not exceeded(room, sizes)
+
+    def forget(self, keys: Collection[ReplicaKey]) -> None:
+        """Stops tasks, and removes their logs and records. Raises StorageUnavailable."""
+        if not keys:
+            return
+        for key in keys:  # first: only the record says which datasets' rules hold for a log
+            self.remove_log(key)
+        self.node.table.write({}, [key.text for key in keys])
+        for key in keys:
+            del self.records[key]
+            self._active.pop(key, None)
+            self._ends.pop(key, None)
+        self._settle_soon()
+
+    def remove_log(self, key: ReplicaKey) -> None:
+        """Removes the log of a finished task, and keeps its record."""
+        self._agent.kept_logs.remove(key)
+
+    def stop(self, key: ReplicaKey, why: str) -> None:
+        """Fails a task that has not ended."""
+        now_s = int(self.node.clock.now_s())
+        self._end(key, InstanceStatus(phase="Failed", reason=SLOT_LOST, message=why, observed_s=now_s))
+
+    def report(self, key: ReplicaKey) -> TaskReport | None:
+        """Returns how a task fares; None until the agent has looked at it."""
+        record, present = self.records[key], self._present.get(key)
+        if record.end is not None or present is None or present.status is None:
+            return record.end
+        return TaskReport(ticket=record.order.ticket, status=present.status, containers=self._agent.containers(key))
+
+    # the agent's side
+
+    def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        if key not in self._present and key not in self.records:
+            self.node.on_status(key, status)
+        elif status.phase == "Terminating":
+            self.stop(key, "its node has stopped it, and a task does not begin anew")
+        elif key in self._active and key in self._present:
+            _, words = self._agent.words().get(key, ("", status.message))
+            status = structs.replace(status, message=words[:REASON_MAX_CHARS])
+            if status.phase in ("Succeeded", "Failed"):
+                self._present[key].has_ended = True
+                self._end(key, status)
+            else:
+                self._present[key].status = status
+                self.on_news(key)
+
+    def gone(self, key: ReplicaKey) -> None:
+        if key not in self._present and key not in self.records:
+            self.node.on_gone(key)
+        elif key not in self._active:
+            self._present.pop(key, None)
+            self.on_news(key)
+            self._settle_soon()
+
+    # both
+
+    def _remember(self, record: HostedTask) -> None:
+        key = binding_of(record.order, record.namespace).key
+        self.records[key] = record
+        if record.end is None:
+            self._active[key] = None
+        else:
+            self._active.pop(key, None)
+            self._agent.kept_logs.keep(key, KeptLog(record.containers, record.datasets))
+        self.on_news(key)
+
+    def _enter(self, key: ReplicaKey, slot: DesiredInstance, task: SlotTask) -> None:
+        self._present[key] = _Present(slot.key, task)
+        self.on_figures([task.asked])
+
+    def _end(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        if key in self._active and key not in self._ends:
+            self._ends[key] = TaskReport(
+                ticket=self.records[key].order.ticket, status=status, containers=self._agent.containers(key)
+            )
+            self._settle_soon()
+
+    def _settle_soon(self) -> None:
+        if self.is_known:
+            self._soon = self._soon or asyncio.get_running_loop().call_soon(self._settle)
+
+    def _settle(self) -> None:
+        tasks = {key: desired for key in self._active if (desired := self._desired(key)) is not None}
+        self.close()
+        self._soon = None
+        self._record_ends()
+        tasks = {key: one for key, one in tasks.items() if key in self._active}
+        used = {one.slot for one in self._present.values()}
+        hurried = {key for key, one in self._present.items() if one.slot in self._grace.at_once}
+        grace = Grace(most_s=self._grace.most_s, at_once=self._grace.at_once | hurried)
+        self._agent.set_desired(tasks | self._others, (self._ended - used) | (self._present.keys() - tasks.keys()), grace=grace)
+        self._tell_placement(used)
+
+    def _desired(self, key: ReplicaKey) -> DesiredInstance | None:
+        """Returns what the agent is to run of a task, or ends it."""
+        order = self.records[key].order
+        if (slot := self._slots.get(order.slot)) is None:
+            self.stop(key, "its slot has ended, or has left its node")
+            return None
+        if key not in self._present:
+            if (task := _read(order, slot)) is None:
+                self._end(key, invalid_template(self.node.clock.now_s()))
+                return None
+            self._enter(key, slot, task)
+        return self._present[key].task.within(slot)
+
+    def _record_ends(self) -> None:
+        """On a full disk the agent keeps a finished task, and with it the knowledge that it has run."""
+        ended = {}
+        for key, end in self._ends.items():
+            order = structs.replace(self.records[key].order, template=b"", resources=b"")
+            ended[key] = structs.replace(self.records[key], order=order, end=end, log_bytes=self._agent.kept_logs.size_bytes(key))
+        try:
+            if ended:
+                self.node.table.write({key.text: encode(record) for key, record in ended.items()})
+        except StorageUnavailable as error:
+            log.warning("the ends of %d tasks are recorded later: %s", len(ended), error.message)
+            return
+        self._ends.clear()
+        for record in ended.values():
+            self._remember(record)
+
+    def _tell_placement(self, used: Collection[ReplicaKey]) -> None:
+        """A slot keeps its room until its last task is gone. Its status says nothing of tasks."""
+        now_s, before = self.node.clock.now_s(), self._said
+        self._said = dict.fromkeys(used, terminating(None, now_s))
+        self._said |= {one.key: _slot_status(one, now_s, is_used=one.key in used) for one in self._slots.values()}
+        for key, status in self._said.items():
+            if not same(before.get(key), status):
+                self.node.on_status(key, status)
+        for key in before.keys() - self._said.keys():
+            self.node.on_gone(key)
+
+
+def _read(order: TaskOrder, slot: DesiredInstance) -> SlotTask | None:
+    try:
+        return SlotTask(order, slot)
+    except (WireInvalid, KeyError, TypeError, ValueError, AttributeError) as error:
+        log.warning("a task of %s/%s cannot be run: %s", slot.namespace, slot.workload, type(error).__name__)
+        return None
+
+
+def _slot_status(slot: DesiredInstance, now_s: float, *, is_used: bool) -> InstanceStatus:
+    if slot.spec.get(MISSING):
+        return object_missing(now_s)
+    if not slot.runs:
+        return waiting_for_coordinator(None, now_s)
+    if not slot.has_claims and not is_used:
+        return waiting_for_claim(now_s)
+    return InstanceStatus(phase="Running", ready=slot.has_claims, observed_s=int(now_s))

@@ -1,0 +1,87 @@
+"""Task pools join the node here, both where it is a home node and where it holds slots."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from veil.api.sources import ApiSources
+from veil.errors import NodeUnavailable
+from veil.mesh.ports import Handler
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.tasks.desk import TaskDesk
+from veil.node.tasks.scheduler import TaskHome, TaskScheduler
+from veil.node.tasks.sizing import PoolSizing
+from veil.node.tasks.writer import TaskWriter
+from veil.store.envelopes import envelope_of
+from veil.types import PeerId
+from veil.wire.compatibility import TASK_POOLS
+from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.wire.peers.tasks import TASK_NEWS, TASKS
+
+LOOK_S = 2.0
+TEND_S = 5.0
+DEADLINE_S = 10.0
+
+_SCHEDULING = "tasks"
+
+
+class TasksCapability(Capability):
+    """Accepts a namespace's tasks on its first home node, alive or not: the chain names one, and liveness could name two."""
+
+    def __init__(self, node: CoreParts) -> None:
+        state, base, slots = node.state, node.base, node.work.hosting.slots
+        self._state = state
+        home = TaskHome(
+            table=base.journal.task_objects,
+            store=state.store,
+            clock=base.clock,
+            random=base.random,
+            ask=partial(self._request, TASKS),
+            acts=lambda namespace: state.view.access.homes(namespace_id(namespace))[:1] == (base.identity.peer_id,),
+            has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
+            namespace_uid=self._namespace_uid,
+            on_run=state.reports.note_task,
+            wake=partial(node.circles.wake, _SCHEDULING),
+        )
+        self._tasks = TaskScheduler(home)
+        self._sizing = PoolSizing(self._tasks.queues, base.clock, acts=home.acts, apply=node.upkeep.claims.apply)
+        self._desk = TaskDesk(slots, base.random, partial(self._request, TASK_NEWS)) if slots else None
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic(_SCHEDULING, self._tasks.sync, LOOK_S, needs_chain=True),
+            Periodic("sizes of task pools", self._sizing.sync, LOOK_S, needs_chain=True),
+            Periodic("finished tasks", self._tend, TEND_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {TASK_NEWS: self._tasks.links.serve_news, TASKS: self._serve}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, writer=TaskWriter(sources.writer, self._tasks))
+
+    async def close(self) -> None:
+        await self._tasks.close()
+        if self._desk is not None:
+            await self._desk.calls.close()
+
+    async def _tend(self) -> None:
+        self._tasks.lifecycle.expire()
+        if self._desk is not None:
+            await self._desk.tend()
+
+    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+        if self._desk is None or not self._state.follower.caught_up:
+            raise NodeUnavailable("this node runs no tasks now")
+        return await self._desk.serve(peer, payload)
+
+    async def _request(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
+        if peer == self._state.mesh.peer_id:
+            return await self.protocols()[protocol](peer, payload)
+        return await self._state.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
+
+    def _namespace_uid(self, name: str) -> str:
+        row = self._state.projection.object(KINDS["Namespace"], object_id(name, ""))
+        envelope = envelope_of(row) if row is not None else None
+        return envelope.uid.hex() if envelope is not None else ""

@@ -1,0 +1,88 @@
+"""Does for tasks what controllers and the acting home node do for other Workloads: Instances, status, end, time to live."""
+
+from veil.manifest.ending import RECORD, WorkOutcome, ended
+from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.task_pools import POOL
+from veil.node.tasks.records import TaskRecords, task_of
+from veil.node.tasks.runs import failed, new_run
+from veil.objects.metadata.finalizers import finalizers_of, of_programs
+from veil.objects.metadata.notes import following
+from veil.placement import reasons
+from veil.rollout.instance import desired_of, new_instance, observed_of
+from veil.rollout.plan import plan
+from veil.rollout.pod_identity import DELETED
+from veil.rollout.status import workload_status
+from veil.rollout.work import result
+from veil.store.groups import Name
+from veil.types import Clock, Obj, Random, rfc3339
+
+
+class TaskLifecycle:
+    """Looks only at the tasks that have changed. Methods raise StorageUnavailable."""
+
+    def __init__(self, records: TaskRecords, clock: Clock, random: Random) -> None:
+        self._records = records
+        self._clock = clock
+        self._random = random
+        self.due: dict[Name, None] = {}
+        self._expiring: dict[Name, float] = {}
+
+    def step(self) -> None:
+        """Gives each task that is due its next Instances and its status."""
+        while self.due:
+            steps = {name: self._next(name) for name in self.due}
+            self._records.write(
+                [one for put, _ in steps.values() for one in put], [one for _, old in steps.values() for one in old]
+            )
+            self.due = {name: None for name, (put, old) in steps.items() if old or any(one["kind"] == "Instance" for one in put)}
+
+    def expire(self) -> None:
+        """Makes the tasks due whose time to live is over."""
+        now_s = self._clock.now_s()
+        self.due |= {name: None for name, at_s in self._expiring.items() if at_s <= now_s}
+
+    def lose(self, run: Obj, reason: str, message: str) -> None:
+        """Fails a run whose end no host will report. A Job with tries left gets another pod."""
+        self._records.write(*self._after_loss(run, reason, message))
+
+    def _after_loss(self, run: Obj, reason: str, message: str) -> tuple[list[Obj], list[Obj]]:
+        task, now_s = self._records.find(task_of(run)), self._clock.now_s()
+        tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + 1
+        if task is not None and tries <= task["spec"]["template"].get("backoffLimit", 0):
+            return [new_run(task, run["spec"]["replica"], self._random, now_s, tries=tries)], [run]
+        return [failed(run, reason, message, now_s)], []
+
+    def _next(self, name: Name) -> tuple[list[Obj], list[Obj]]:
+        """Returns what to write of a task, and what to remove."""
+        self._expiring.pop(name, None)
+        if (task := self._records.find(name)) is None:
+            return [], []
+        runs, now_s, desired = self._records.instances(name), self._clock.now_s(), desired_of(task)
+        seen = list(map(observed_of, runs))
+        for run, one in zip(runs, seen, strict=True):
+            if not one.has_ended and DELETED in run["metadata"].get("annotations", ()):
+                return self._after_loss(run, reasons.DELETED, "a client has deleted the pod")
+        if (step := plan(desired, seen)).create or step.remove:
+            new = [_of_pod(new_run(task, replica, self._random, now_s), task) for _, replica in step.create]
+            return new, [one for one in runs if one["metadata"]["name"] in step.remove]
+        put = [now for run in runs if (now := _of_pod(run, task)) != run]
+        status = task["status"]
+        if not desired.is_over and (reason := result(task, runs)):
+            status = status | {RECORD: WorkOutcome(desired.generation, desired.replicas, reason, int(now_s)).shown()}
+            if unfinished := [run for run, one in zip(runs, seen, strict=True) if not one.has_ended]:
+                return [task | {"status": status}], unfinished
+        now = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}
+        record, ttl_s = ended(now), task["spec"].get("ttlSecondsAfterFinished")
+        if record is not None and ttl_s is not None and not of_programs(finalizers_of(task)):
+            if now == task and now_s >= record.at_s + ttl_s:  # watches have been told of its end
+                return [], [*runs, task]
+            self._expiring[name] = record.at_s + ttl_s
+        return put + [now] * (now != task), []
+
+
+def _of_pod(run: Obj, task: Obj) -> Obj:
+    """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
+    if not is_bare(task["spec"]):
+        return run
+    labels = new_instance(task, run["spec"]["generation"], run["spec"]["replica"])["metadata"]["labels"]
+    return following(run | {"metadata": run["metadata"] | {"labels": labels}}, task)

@@ -1,0 +1,188 @@
+"""A home node sends each host the runs that the journal has given its slots, and records what the host reports.
+
+A run goes back into the queue only if its host cannot have started it. In every other case of doubt it fails.
+"""
+
+import logging
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import chain, islice
+
+from veil.agent.status import INVALID_TEMPLATE
+from veil.errors import LimitExceeded, VeilError
+from veil.identity import parse_peer_id
+from veil.manifest.task_pools import POOL
+from veil.mesh.ports import Handler
+from veil.node.tasks.lifecycle import TaskLifecycle
+from veil.node.tasks.records import TaskRecords, name_of, task_of
+from veil.node.tasks.runs import failed, leaf_of, order_of, reported, ticket_of, waiting
+from veil.placement.reasons import DELETED, NODE_LOST
+from veil.rollout.instance import observed_of
+from veil.store.groups import Name
+from veil.types import Clock, Obj, PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.peers.tasks import ORDERS_MAX, REPORTS_MAX, SLOT_LOST, TICKETS_MAX, TaskOrder, TasksAnswer, TasksQuestion
+from veil.work_queue import WorkQueue
+
+log = logging.getLogger(__name__)
+
+ASK_S = 1.0
+"""How often a host with runs is asked although it has announced no news."""
+
+AWAY_ASK_S = 10.0
+"""How often a silent host without runs is asked, which may have runs to drop."""
+
+SILENT_MAX_S = 30.0
+"""A run is lost when its host has been silent for so long, and its slot's lease is over too."""
+
+SHUNNED_S = 5.0
+"""How long a slot gets no runs after its host has denied it."""
+
+
+@dataclass(slots=True)
+class _Link:
+    turn: bytes = b""
+    runs: dict[bytes, Name] = field(default_factory=dict)
+    """All runs there by their tickets, with the finished ones."""
+    unsent: dict[bytes, None] = field(default_factory=dict)
+    unsure: dict[bytes, None] = field(default_factory=dict)
+    accepted: dict[bytes, None] = field(default_factory=dict)
+    """Each run that has not ended is in one of these three: the host lacks it, may have it, has it."""
+    drop: set[bytes] = field(default_factory=set)
+    silent_since_s: float | None = None
+
+    def holder(self, ticket: bytes) -> dict[bytes, None] | None:
+        return next((one for one in (self.unsent, self.unsure, self.accepted) if ticket in one), None)
+
+    def move(self, tickets: Iterable[bytes], to: dict[bytes, None]) -> None:
+        """Moves those that have not ended."""
+        for ticket in tickets:
+            if (holder := self.holder(ticket)) is not None:
+                del holder[ticket]
+                to[ticket] = None
+
+
+class HostLinks:
+    """Has at most one question under way to each host. ``ask`` sends TASKS; ``wake`` hears that a host answers again."""
+
+    def __init__(
+        self, records: TaskRecords, lifecycle: TaskLifecycle, clock: Clock, ask: Handler, wake: Callable[[], None]
+    ) -> None:
+        self._records = records
+        self._store = records.store
+        self._lifecycle = lifecycle
+        self._clock = clock
+        self._ask = ask
+        self._wake = wake
+        self._links: dict[PeerId, _Link] = {}
+        self._shunned_s: dict[str, float] = {}
+        self.questions = WorkQueue("hosts of tasks", self._exchange)
+
+    def is_usable(self, slot: Obj) -> bool:
+        """True if the slot's host answers. One that was never asked is asked now."""
+        link = self._link(parse_peer_id(slot["status"]["peer"]))
+        return bool(link.turn) and self._shunned_s.get(leaf_of(slot), 0.0) <= self._clock.monotonic_s()
+
+    def _link(self, peer: PeerId) -> _Link:
+        if peer not in self._links:
+            self._links[peer] = _Link()
+            self.questions.add(peer)
+        return self._links[peer]
+
+    async def serve_news(self, peer: PeerId, payload: bytes) -> bytes:
+        if peer in self._links:
+            self.questions.add(peer)
+        return b""
+
+    def note(self, run: Obj, *, is_there: bool, is_restored: bool) -> None:
+        """Follows a run that was written or removed. The host of one that ``is_restored`` from the journal may have it."""
+        if not (ticket := ticket_of(run)):
+            return
+        link = self._link(peer := parse_peer_id(run["status"]["peer"]))
+        if not is_there or run["status"]["reason"] in (NODE_LOST, DELETED):
+            link.move([ticket], {})
+            if link.runs.pop(ticket, None) is not None:
+                link.drop.add(ticket)
+                self.questions.add(peer)
+            return
+        if observed_of(run).has_ended:
+            link.move([ticket], {})
+        elif ticket not in link.runs:
+            is_reported = bool(run["status"]["observedAt"])
+            (link.accepted if is_reported else link.unsure if is_restored else link.unsent)[ticket] = None
+            self.questions.add(peer)
+        link.runs[ticket] = name_of(run)
+
+    async def _exchange(self, peer: PeerId) -> float | None:
+        link = self._links[peer]
+        orders = self._orders(link) if link.turn else ()
+        drop, expected = (tuple(islice(tickets, TICKETS_MAX - ORDERS_MAX)) for tickets in (link.drop, link.accepted))
+        question = TasksQuestion(turn=link.turn, start=orders, drop=drop, expected=expected)
+        first = [one.ticket for one in orders if one.ticket in link.unsent]
+        link.move(first, link.unsure)
+        try:
+            answer = decode(await self._ask(peer, encode(question)), TasksAnswer)
+        except VeilError as error:
+            log.debug("a host of tasks does not answer: %s", error.message)
+            return self._after_silence(link)
+        link.turn, link.silent_since_s = b"", None  # the turn confirms the reports, so it waits until the journal has them
+        if answer.is_obeyed:
+            link.move(first, link.unsent)
+            link.drop.difference_update(drop)
+            self._record(link, answer)
+        link.turn = answer.turn
+        if not question.turn:
+            self._wake()
+        has_more = len(answer.reports) == REPORTS_MAX or (answer.accepted and (link.unsent or link.unsure))
+        if has_more or not question.turn:
+            return 0.0
+        return (
+            ASK_S if link.unsent or link.unsure or link.accepted or link.drop or answer.reports or not answer.is_obeyed else None
+        )
+
+    def _orders(self, link: _Link) -> tuple[TaskOrder, ...]:
+        orders = []
+        for ticket in list(islice(chain(link.unsure, link.unsent), ORDERS_MAX)):
+            run = self._run(link, ticket)
+            if (task := self._records.find(task_of(run))) is None:
+                continue
+            try:
+                orders.append(order_of(run, task, self._store))
+            except LimitExceeded as error:
+                self._records.write([failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
+        return tuple(orders)
+
+    def _record(self, link: _Link, answer: TasksAnswer) -> None:
+        now_s, reports = self._clock.now_s(), {one.ticket: one for one in answer.reports}
+        link.move((*answer.accepted, *reports), link.accepted)
+        link.drop |= reports.keys() - link.runs.keys()
+        news = [reported(self._run(link, ticket), one, now_s) for ticket, one in reports.items() if ticket in link.accepted]
+        self._records.write([one for one in news if one["status"]["reason"] != SLOT_LOST])
+        for run in (one for one in news if one["status"]["reason"] == SLOT_LOST):
+            self._lifecycle.lose(run, SLOT_LOST, run["status"]["message"])
+        for ticket in (one for one in answer.unknown if link.holder(one) is not None):
+            self._shunned_s = {leaf: at_s for leaf, at_s in self._shunned_s.items() if at_s > self._clock.monotonic_s()}
+            self._shunned_s[leaf_of(self._run(link, ticket))] = self._clock.monotonic_s() + SHUNNED_S
+            self._give_up(link, ticket, SLOT_LOST, "its node has lost its slot, and does not know how it ended")
+
+    def _after_silence(self, link: _Link) -> float | None:
+        now_s = self._clock.monotonic_s()
+        link.turn, link.silent_since_s = b"", now_s if link.silent_since_s is None else link.silent_since_s
+        is_long = now_s - link.silent_since_s >= SILENT_MAX_S
+        for ticket in [*link.unsent, *(chain(link.unsure, link.accepted) if is_long else ())]:
+            run = self._run(link, ticket)
+            slot = self._store.find("Instance", run["metadata"]["namespace"], run["status"][POOL]["slot"])
+            if ticket in link.unsent or leaf_of(slot or {}) != leaf_of(run):
+                self._give_up(link, ticket, NODE_LOST, "its node has not reported for a whole lease, so its end is unknown")
+        return AWAY_ASK_S if is_long and not (link.unsure or link.accepted) else ASK_S
+
+    def _give_up(self, link: _Link, ticket: bytes, reason: str, message: str) -> None:
+        run = self._run(link, ticket)
+        if ticket in link.unsent:
+            self._records.write([waiting(run, self._clock.now_s())])
+            del link.unsent[ticket], link.runs[ticket]
+        else:
+            self._lifecycle.lose(run, reason, message)
+
+    def _run(self, link: _Link, ticket: bytes) -> Obj:
+        return self._store.get("Instance", *link.runs[ticket])

@@ -1,0 +1,49 @@
+"""Decides whether a Pod or a Job runs in a pool. Pure."""
+
+from dataclasses import dataclass
+
+from veil.gitops.owner import OWNER
+from veil.manifest.ending import is_to_end
+from veil.manifest.task_pools import POOL
+from veil.manifest.values.selectors import by_labels
+from veil.node.instances.slot_rules import exceeded, lacking
+from veil.objects.split import without_figures
+from veil.rollout.runs import LABEL_CRONJOB
+from veil.types import Figures, Obj
+
+_PREFERENCES = ("policy", "region", "tolerations")
+
+
+@dataclass(frozen=True, slots=True)
+class Shape:
+    """Holds the spec of a pool or of a task, and what one of its replicas reserves."""
+
+    spec: Obj
+    size: Figures
+
+    @classmethod
+    def of(cls, spec: Obj) -> "Shape":
+        return cls(spec, without_figures(spec["template"])[1].total())
+
+
+def selects(pool: Shape, labels: Obj, spec: Obj) -> bool:
+    """True if the pool is meant for a Workload. Every home node has to see what a CronJob or a GitSource has made."""
+    if not is_to_end(spec) or spec.get("trial") or LABEL_CRONJOB in labels or OWNER in labels:
+        return False
+    return by_labels(pool.spec["template"][POOL]["selector"])(labels | spec["template"].get("metadata", {}).get("labels", {}))
+
+
+def obstacle(pool: Shape, task: Shape) -> str:
+    """Returns why no slot of the pool can run the task; empty if each can."""
+    if resource := exceeded(pool.size, [task.size]):
+        return f"it asks for more {resource} than a slot has"
+    if absent := lacking(pool.spec["template"], task.spec["template"]):
+        return f"the pool lacks {absent}"
+    wanted, given = task.spec["placement"], pool.spec["placement"]
+    if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):
+        return "a pool keeps no pods together or apart"
+    for name, value in wanted.items():
+        is_met = value.items() <= given.get(name, {}).items() if name == "nodeSelector" else value == given.get(name)
+        if value and name not in _PREFERENCES and not is_met:
+            return f"the pool's placement lacks its {name}"
+    return ""

@@ -1,0 +1,153 @@
+"""Gives waiting runs the lowest slot that has room, in the order of their arrival."""
+
+import logging
+from collections import OrderedDict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from veil.agent.status import OBJECT_MISSING
+from veil.errors import InvalidInput
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.kubernetes.volume_claims import ONE_POD
+from veil.manifest.references import missing
+from veil.manifest.task_pools import POOL, SLOTS_MAX, bounds_of, broken, is_pool
+from veil.manifest.withheld import withheld_from
+from veil.node.instances.replicas import instances_of
+from veil.node.instances.slot_rules import exceeded
+from veil.node.tasks.matching import Shape, obstacle
+from veil.node.tasks.records import TaskRecords, name_of, task_of
+from veil.node.tasks.runs import assigned, contents_for, leaf_of, waiting
+from veil.rollout.instance import desired_of, observed_of
+from veil.store.groups import Name
+from veil.types import Clock, Figures, Obj, Random
+from veil.wire.objects import object_id
+from veil.wire.peers.tasks import TASKS_PER_SLOT_MAX
+
+log = logging.getLogger(__name__)
+
+NO_SLOT = "NoSlot"
+
+
+@dataclass(slots=True)
+class PoolQueue:
+    """Holds the runs of one pool that have not ended, each with what it reserves."""
+
+    waiting: OrderedDict[Name, Figures] = field(default_factory=OrderedDict)
+    held: dict[Name, Figures] = field(default_factory=dict)
+    """These wait for something else than room, and let the others pass."""
+    running: dict[Name, tuple[int, str, Figures]] = field(default_factory=dict)
+    """With the number and the leaf of its slot."""
+    used: set[int] = field(default_factory=set)
+    """The slots that have had a run since the pool's size was last judged."""
+    ceiling: int = SLOTS_MAX
+    """Slots from this number on are being given back."""
+
+
+class TaskQueues:
+    """Keeps a queue for each pool. ``is_usable`` says whether a slot that is ready can get a run now."""
+
+    def __init__(self, records: TaskRecords, clock: Clock, random: Random, is_usable: Callable[[Obj], bool]) -> None:
+        self._records = records
+        self._store = records.store
+        self._clock = clock
+        self._random = random
+        self._is_usable = is_usable
+        self.queues: dict[Name, PoolQueue] = {}
+
+    def pools(self, namespace: str | None = None) -> list[Obj]:
+        """Returns the valid pools that this node can read, by name."""
+        found = self._store.grouped("Workload", _is_valid_pool).of(True)
+        return [one for one in found if namespace in (None, one["metadata"]["namespace"])]
+
+    def slots(self, pool: Obj) -> dict[int, Obj]:
+        """Returns the slots of the pool's present template that are ready, by their numbers."""
+        generation = desired_of(pool).generation
+        seen = ((observed_of(one), one) for one in instances_of(self._store, object_id(*name_of(pool))) if leaf_of(one))
+        return {its.replica: one for its, one in seen if its.generation == generation and its.ready and its.phase == "Running"}
+
+    def note(self, run: Obj, *, is_there: bool) -> None:
+        """Follows a run that was written or removed."""
+        name, task = name_of(run), self._records.find(task_of(run))
+        queue = self.queues.setdefault((name[0], run["status"][POOL]["name"]), PoolQueue())
+        goes_on = is_there and not observed_of(run).has_ended
+        if goes_on and not leaf_of(run) and (name in queue.waiting or name in queue.held):
+            return
+        size = (
+            queue.running.pop(name)[2] if name in queue.running else queue.waiting.pop(name, None) or queue.held.pop(name, None)
+        )
+        if goes_on and task is not None:
+            size = size or Shape.of(task["spec"]).size
+            if leaf := leaf_of(run):
+                number = int(run["status"][POOL]["slot"].rpartition("-")[2])
+                queue.running[name] = number, leaf, size
+                queue.used.add(number)
+            else:
+                queue.waiting[name] = size
+
+    def review(self, namespace: str) -> None:
+        """Has the held runs judged again, because a pool or an object that they may name has changed."""
+        queues = [queue for name, queue in self.queues.items() if name[0] == namespace and queue.held]
+        for queue in queues:
+            queue.waiting, queue.held = OrderedDict(queue.held | queue.waiting), {}
+
+    def assign(self) -> None:
+        """Fills the slots. Raises StorageUnavailable."""
+        pools = {name_of(one): one for one in self.pools()}
+        for name, queue in list(self.queues.items()):
+            if queue.waiting:
+                self._fill(queue, pools.get(name))
+            elif name not in pools and not (queue.held or queue.running):
+                del self.queues[name]
+
+    def _fill(self, queue: PoolQueue, pool: Obj | None) -> None:
+        shape, slots, now_s = Shape.of(pool["spec"]) if pool else None, self._open_slots(queue, pool), self._clock.now_s()
+        there: dict[str, list[Figures]] = {leaf: [] for leaf in slots}
+        for _, leaf, size in queue.running.values():
+            there.get(leaf, []).append(size)
+        placed, held = [], []
+        for name, size in queue.waiting.items():
+            run = self._store.get("Instance", *name)
+            if (hindrance := self._hindrance(run, size, shape)) is not None:
+                held.append(waiting(run, now_s, *hindrance))
+                continue
+            assert shape is not None
+            free = (one for one, its in there.items() if len(its) < TASKS_PER_SLOT_MAX and not exceeded(shape.size, [size, *its]))
+            if not (leaf := next(free, "")):
+                break
+            there[leaf].append(size)
+            placed.append(assigned(run, slots[leaf], self._random.bytes(16), now_s))
+        self._records.write([*placed, *held])
+        queue.held |= {name: queue.waiting.pop(name) for name in map(name_of, held)}
+
+    def _open_slots(self, queue: PoolQueue, pool: Obj | None) -> dict[str, Obj]:
+        if pool is None:
+            return {}
+        ready, count = self.slots(pool), min(desired_of(pool).replicas, bounds_of(pool).most, queue.ceiling)
+        return {leaf_of(ready[one]): ready[one] for one in range(count) if one in ready and self._is_usable(ready[one])}
+
+    def _hindrance(self, run: Obj, size: Figures, pool: Shape | None) -> tuple[str, str] | None:
+        """Returns reason and message if room alone would not let the run start."""
+        task, called = self._store.get("Workload", *task_of(run)), f"the TaskPool {run['status'][POOL]['name']}"
+        if pool is None:
+            return NO_SLOT, f"{called} is gone: apply it again, or delete this task"
+        if why := obstacle(pool, Shape(task["spec"], size)):
+            return NO_SLOT, f"{called} has changed, and {why}"
+        contents = contents_for(task, self._store)
+        if absent := missing(task["spec"]["template"], contents):
+            return OBJECT_MISSING, f"its namespace has no {absent[0]}"
+        if any(one.get(ONE_POD) for one in contents.get(CLAIM, {}).values()):
+            return NO_SLOT, f"tasks share the claims of {called}, and one is ReadWriteOncePod: use ReadWriteMany"
+        return None
+
+
+def _is_valid_pool(workload: Obj) -> bool | None:
+    """Any account that may write in the namespace can have sealed anything."""
+    if not is_pool(workload) or withheld_from(workload):
+        return None
+    try:
+        shape = Shape.of(workload["spec"])
+        obstacle(shape, shape)
+        return not any(broken(workload)) or None
+    except (InvalidInput, LookupError, TypeError, ValueError, AttributeError) as error:
+        log.warning("the TaskPool %s/%s cannot be read: %s", *name_of(workload), type(error).__name__)
+        return None

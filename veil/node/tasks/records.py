@@ -1,0 +1,100 @@
+"""A task is a Workload with Instances like any other, but its truth is this node's journal. The store only shows it."""
+
+from collections.abc import Callable, Sequence
+
+from veil.manifest.task_pools import POOL, is_task
+from veil.node.instances.replicas import instances_of
+from veil.store.groups import Name
+from veil.store.journal.tasks import TaskObjects
+from veil.store.objects import ObjectStore, WatchEvent
+from veil.types import Obj
+from veil.wire.objects import object_id
+
+
+def name_of(obj: Obj) -> Name:
+    return obj["metadata"]["namespace"], obj["metadata"]["name"]
+
+
+def task_of(obj: Obj) -> Name:
+    """Returns the name of a Workload, or of an Instance's Workload."""
+    return obj["metadata"]["namespace"], obj["spec"].get("workload", obj["metadata"]["name"])
+
+
+class TaskRecords:
+    """Writes tasks to the journal, and then to the store. Methods raise StorageUnavailable, and have changed nothing then.
+
+    ``namespace_uid`` returns what the chain says, and nothing for a namespace that it lacks.
+    """
+
+    def __init__(self, table: TaskObjects, store: ObjectStore, namespace_uid: Callable[[str], str]) -> None:
+        self.store = store
+        self.namespace_uid = namespace_uid
+        self._table = table
+        self._is_writing = False
+        self._touched: set[Name] = set()
+        """The tasks that another part of the node has changed in the store."""
+        self.on_written: Callable[[Obj, bool], None] = lambda obj, is_there: None
+        self.on_touched: Callable[[], None] = lambda: None
+        for kind in ("Workload", "Instance"):
+            store.subscribe(kind, self._changed)
+
+    def restore(self) -> None:
+        """Shows what the journal has, and no other task."""
+        names = self._table.names()
+        shown = [one for kind in ("Instance", "Workload") for one in self.store.list(kind) if is_task(one)]
+        self._show([one for name in names if not self._is_taken(name) for one in self._table.of(*name)], shown)
+        self._touched.update(names)
+
+    def find(self, name: Name) -> Obj | None:
+        found = self.store.find("Workload", *name)
+        return found if found is not None and is_task(found) else None
+
+    def instances(self, name: Name) -> list[Obj]:
+        return [one for one in instances_of(self.store, object_id(*name)) if is_task(one)]
+
+    def write(self, put: Sequence[Obj], removed: Sequence[Obj] = ()) -> None:
+        """Removes objects, and then stores others. New ones bring their uid and their time."""
+        if put or removed:
+            self._table.write(put, removed)
+            self._show(put, removed)
+
+    def remove(self, task: Obj) -> None:
+        self.write([], [*self.instances(name_of(task)), task])
+
+    def follow_store(self) -> None:
+        """Records what clients have changed. A task ends with its namespace, and gives way to a Workload of the chain."""
+        for name in list(self._touched):
+            kept, task = self._table.of(*name), self.find(name)
+            if not kept or self._is_taken(name) or kept[0]["status"][POOL]["namespaceUID"] != self.namespace_uid(name[0]):
+                self.write([], [*reversed(kept), *filter(None, [task])])
+            elif task is None:  # the node is reading the chain anew, and has passed an earlier namespace of the name
+                self._show(kept, [])
+            else:
+                known = {name_of(one): _unversioned(one) for one in kept}
+                self.write([one for one in (task, *self.instances(name)) if _unversioned(one) != known.get(name_of(one))])
+            self._touched.remove(name)
+
+    def _is_taken(self, name: Name) -> bool:
+        return self.store.find("Workload", *name) is not self.find(name)
+
+    def _show(self, put: Sequence[Obj], removed: Sequence[Obj]) -> None:
+        self._is_writing = True
+        try:
+            with self.store.batch(hurried=False):
+                for obj in removed:
+                    if is_task(self.store.find(obj["kind"], *name_of(obj)) or {}):
+                        self.store.delete(obj["kind"], *name_of(obj))
+                    self.on_written(obj, False)
+                for obj in put:
+                    self.on_written(self.store.put(obj), True)
+        finally:
+            self._is_writing = False
+
+    def _changed(self, event: WatchEvent) -> None:
+        if not self._is_writing and is_task(event.before or event.object):
+            self._touched.add(task_of(event.object))
+            self.on_touched()
+
+
+def _unversioned(obj: Obj) -> Obj:
+    return obj | {"metadata": obj["metadata"] | {"resourceVersion": ""}}

@@ -1,0 +1,104 @@
+"""Makes the Instance of each step of a task's run: waiting, given a slot, reported, lost. Pure.
+
+Its ``status.taskPool`` has the pool's ``name``, the ``tries`` that earlier runs have used up, and later ``slot`` and ``ticket``.
+"""
+
+import uuid
+
+from veil.errors import LimitExceeded
+from veil.manifest.references import Objects, gathered
+from veil.manifest.task_pools import POOL
+from veil.node.instances.containers import container_status, still_true
+from veil.node.instances.reports import instance_conditions, plain_status
+from veil.objects.split import without_figures
+from veil.placement.reasons import PLACING
+from veil.rollout.instance import desired_of, new_instance
+from veil.store.objects import ObjectStore
+from veil.types import Obj, Random, rfc3339
+from veil.wire.codec import encode
+from veil.wire.objects import BODY_MAX_BYTES, Body, Resources
+from veil.wire.peers.tasks import TaskOrder, TaskReport
+from veil.wire.placement.rounds import InstanceStatus
+
+_WHERE = ("node", "peer", "placement")
+
+
+def born(random: Random, now_s: float) -> Obj:
+    """Returns the metadata that a new object gets."""
+    return {"uid": str(uuid.UUID(bytes=random.bytes(16), version=4)), "creationTimestamp": rfc3339(now_s)}
+
+
+def new_run(task: Obj, replica: int, random: Random, now_s: float, *, tries: int = 0) -> Obj:
+    run = new_instance(task, desired_of(task).generation, replica)
+    metadata = {name: value for name, value in run["metadata"].items() if name != "finalizers"} | born(random, now_s)
+    return waiting(run | {"metadata": metadata, "status": {POOL: {"name": task["status"][POOL]["name"], "tries": tries}}}, now_s)
+
+
+def waiting(run: Obj, now_s: float, reason: str = PLACING, message: str = "") -> Obj:
+    """Returns the run without a slot."""
+    own = {name: run["status"][POOL][name] for name in ("name", "tries")}
+    message = message or f"it waits for room in a slot of the TaskPool {own['name']}"
+    return _with(run, {POOL: own}, InstanceStatus(phase="Pending", reason=reason, message=message), now_s)
+
+
+def assigned(run: Obj, slot: Obj, ticket: bytes, now_s: float) -> Obj:
+    own = run["status"][POOL] | {"slot": slot["metadata"]["name"], "ticket": ticket.hex()}
+    where = {name: slot["status"][name] for name in _WHERE}
+    return _with(run, where | {POOL: own}, InstanceStatus(phase="Pending", reason="Starting"), now_s)
+
+
+def reported(run: Obj, report: TaskReport, now_s: float) -> Obj:
+    containers = list(map(container_status, report.containers))
+    return _with(run, _lasting(run), report.status, now_s, containers)
+
+
+def failed(run: Obj, reason: str, message: str, now_s: float) -> Obj:
+    restarts = run["status"]["restarts"]
+    status = InstanceStatus(phase="Failed", reason=reason, message=message, restarts=restarts, observed_s=int(now_s))
+    return _with(run, _lasting(run), status, now_s, run["status"].get("containers"))
+
+
+def _lasting(run: Obj) -> Obj:
+    return {name: run["status"][name] for name in (*_WHERE, POOL) if name in run["status"]}
+
+
+def _with(run: Obj, lasting: Obj, status: InstanceStatus, now_s: float, containers: list[Obj] | None = None) -> Obj:
+    before = run["status"]
+    shown = lasting | plain_status(status, before)
+    shown["conditions"] = instance_conditions(status, "InSlot" if "peer" in lasting else "", before.get("conditions", []), now_s)
+    if known := still_true(containers or [], status):
+        shown["containers"] = known
+    return run | {"status": shown}
+
+
+def ticket_of(run: Obj) -> bytes:
+    """Returns the name of the run on its host; empty while it has none."""
+    return bytes.fromhex(run["status"][POOL].get("ticket", ""))
+
+
+def leaf_of(instance: Obj) -> str:
+    """Returns what names the placement of a slot, or of a run's slot; empty for none."""
+    return str((instance.get("status") or {}).get("placement", {}).get("leaf", ""))
+
+
+def order_of(run: Obj, task: Obj, store: ObjectStore) -> TaskOrder:
+    """Returns what the host needs, with the present contents of the objects that the template names. Raises LimitExceeded."""
+    template, resources = without_figures(task["spec"]["template"])
+    if "backoffLimit" in template:
+        template["backoffLimit"] -= run["status"][POOL]["tries"]
+    body = encode(Body(spec={"template": template, "objects": contents_for(task, store)}))
+    if len(body) > BODY_MAX_BYTES:
+        raise LimitExceeded(f"with its ConfigMaps and Secrets it takes {len(body)} bytes, BODY_MAX_BYTES is {BODY_MAX_BYTES}")
+    return TaskOrder(
+        ticket=ticket_of(run),
+        slot=bytes.fromhex(leaf_of(run)),
+        workload=run["spec"]["workload"],
+        generation=run["spec"]["generation"],
+        replica=run["spec"]["replica"],
+        template=body,
+        resources=encode(Resources(containers=resources.containers)),
+    )
+
+
+def contents_for(task: Obj, store: ObjectStore) -> Objects:
+    return gathered(task["spec"]["template"], lambda kind, name: store.find(kind, task["metadata"]["namespace"], name))

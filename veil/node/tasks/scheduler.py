@@ -1,0 +1,96 @@
+"""Composes a home node's side of task pools. Every part follows what the records have written, so a restart is no special case."""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from veil.manifest.task_pools import is_pool
+from veil.mesh.ports import Handler
+from veil.node.tasks.lifecycle import TaskLifecycle
+from veil.node.tasks.links import HostLinks
+from veil.node.tasks.queues import TaskQueues
+from veil.node.tasks.records import TaskRecords, task_of
+from veil.store.groups import Name
+from veil.store.journal.tasks import TaskObjects
+from veil.store.objects import ObjectStore, WatchEvent
+from veil.types import Clock, Obj, Random
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TaskHome:
+    """Holds what tasks use of their home node."""
+
+    table: TaskObjects
+    store: ObjectStore
+    clock: Clock
+    random: Random
+    ask: Handler
+    """Sends TASKS to a host."""
+    acts: Callable[[str], bool]
+    """True if this node accepts the tasks of a namespace."""
+    has_pools: Callable[[], bool]
+    """True if all nodes of the cluster know slots."""
+    namespace_uid: Callable[[str], str]
+    on_run: Callable[[Obj, bool], None]
+    """Is told of each Instance that was written, and whether it is still there."""
+    wake: Callable[[], None]
+    """Has :meth:`TaskScheduler.sync` called soon."""
+
+
+class TaskScheduler:
+    """Shows the journal's tasks as soon as it is made, and runs them once :meth:`sync` is called."""
+
+    def __init__(self, node: TaskHome) -> None:
+        self.node = node
+        self.records = TaskRecords(node.table, node.store, node.namespace_uid)
+        self.lifecycle = TaskLifecycle(self.records, node.clock, node.random)
+        self.links = HostLinks(self.records, self.lifecycle, node.clock, node.ask, self._wake)
+        self.queues = TaskQueues(self.records, node.clock, node.random, self.links.is_usable)
+        self._pods: dict[Name, int] = {}
+        self._pods_by_namespace = Counter[str]()
+        self._is_started = False
+        self.records.on_written, self.records.on_touched = self._written, self._wake
+        self.records.restore()
+        for kind in ("Workload", "Instance", "ConfigMap", "Secret", "PersistentVolumeClaim"):
+            node.store.subscribe(kind, self._stored)
+
+    def pods_in(self, namespace: str) -> int:
+        """Returns how many pods the namespace's tasks ask for; at least one for each."""
+        return self._pods_by_namespace[namespace]
+
+    async def sync(self) -> None:
+        """Takes the next steps. The chain must have been read. Raises StorageUnavailable."""
+        if not self._is_started:
+            self._is_started = True
+            self.links.questions.start()
+        self.records.follow_store()
+        self.lifecycle.step()
+        self.queues.assign()
+
+    async def close(self) -> None:
+        await self.links.questions.close()
+
+    def _wake(self) -> None:
+        if self._is_started:
+            self.node.wake()
+
+    def _written(self, obj: Obj, is_there: bool) -> None:
+        name = task_of(obj)
+        if obj["kind"] == "Instance":
+            self.links.note(obj, is_there=is_there, is_restored=not self._is_started)
+            self.queues.note(obj, is_there=is_there)
+            self.node.on_run(obj, is_there)
+        else:
+            self._pods_by_namespace[name[0]] -= self._pods.pop(name, 0)
+            if is_there:
+                self._pods[name] = max(1, obj["spec"]["replicas"])
+                self._pods_by_namespace[name[0]] += self._pods[name]
+        self.lifecycle.due[name] = None
+        self._wake()
+
+    def _stored(self, event: WatchEvent) -> None:
+        obj = event.object
+        if is_pool(obj) or obj["kind"] not in ("Workload", "Instance"):
+            if obj["kind"] != "Instance" and not event.is_of_status:
+                self.queues.review(obj["metadata"]["namespace"])
+            self._wake()

@@ -1,0 +1,78 @@
+"""Grows a pool while its tasks wait, and gives idle slots back. Each new slot is an ordinary placement."""
+
+import math
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+
+from veil.manifest.task_pools import SLOTS_MAX, bounds_of
+from veil.node.instances.slot_rules import RESOURCES
+from veil.node.records.batch import look_at
+from veil.node.tasks.matching import Shape
+from veil.node.tasks.queues import PoolQueue, TaskQueues
+from veil.node.tasks.records import name_of
+from veil.objects.canonical import Admitted
+from veil.types import Clock, Figures, Obj
+from veil.wire.peers.tasks import TASKS_PER_SLOT_MAX
+
+GROW_AFTER_S = 2.0
+"""How long tasks wait for room before the pool grows: short ones make room sooner than a placement does."""
+
+
+@dataclass(slots=True)
+class _Use:
+    needed_s: dict[int, float] = field(default_factory=dict)
+    """When each slot was last needed, or first seen."""
+    full_since_s: float = math.inf
+    shrunk_generation: int = 0
+    """The generation that a write of fewer slots was to replace. It may still do so after that write has timed out."""
+
+
+class PoolSizing:
+    """Writes the number of slots. ``acts`` says whether this node runs a namespace's tasks; ``apply`` is the writer's."""
+
+    def __init__(
+        self, queues: TaskQueues, clock: Clock, *, acts: Callable[[str], bool], apply: Callable[[Admitted, Obj], Awaitable[Obj]]
+    ) -> None:
+        self._queues = queues
+        self._clock = clock
+        self._acts = acts
+        self._apply = apply
+        self._uses: dict[str, _Use] = {}
+
+    async def sync(self) -> None:
+        """Looks at each pool once."""
+        pools = {one["metadata"]["uid"]: one for one in self._queues.pools() if self._acts(one["metadata"]["namespace"])}
+        self._uses = {uid: self._uses.get(uid) or _Use() for uid in pools}
+        await look_at(pools.values(), self._resize, for_what="its number of slots")
+
+    async def _resize(self, pool: Obj) -> None:
+        use, queue = self._uses[pool["metadata"]["uid"]], self._queues.queues.setdefault(name_of(pool), PoolQueue())
+        count, generation = pool["spec"]["replicas"], pool["metadata"]["generation"]
+        if use.shrunk_generation != generation:
+            queue.ceiling = SLOTS_MAX
+        wanted = min(self._wanted(pool, queue, use), queue.ceiling)
+        if wanted < count:
+            queue.ceiling, use.shrunk_generation = wanted, generation
+        if wanted != count:
+            await self._apply(Admitted.of(pool | {"spec": pool["spec"] | {"replicas": wanted}}), pool)
+
+    def _wanted(self, pool: Obj, queue: PoolQueue, use: _Use) -> int:
+        now_s, bounds, ready = self._clock.monotonic_s(), bounds_of(pool), self._queues.slots(pool)
+        count: int = pool["spec"]["replicas"]
+        busy = {number for number, _, _ in queue.running.values()}
+        needed = range(count) if queue.waiting else busy | queue.used
+        use.needed_s = {one: now_s if one in needed else use.needed_s.get(one, now_s) for one in range(count)}
+        queue.used.clear()
+        is_full = bool(queue.waiting) and all(number in ready for number in range(count))
+        use.full_since_s = min(use.full_since_s, now_s) if is_full else math.inf
+        wanted = max((one + 1 for one, at_s in use.needed_s.items() if now_s - at_s <= bounds.idle_s), default=0)
+        if is_full and count < bounds.most and (not count or now_s - use.full_since_s >= GROW_AFTER_S):
+            room = Shape.of(pool["spec"]).size
+            wanted = count + math.ceil(round(sum(1 / _per_slot(room, size) for size in queue.waiting.values()), 6))
+        in_use: int = min(count, max(busy, default=-1) + 1)
+        return int(max(bounds.least, min(wanted, bounds.most), in_use))
+
+
+def _per_slot(room: Figures, size: Figures) -> int:
+    fitting = (getattr(room, name) // getattr(size, name) for name in RESOURCES if getattr(size, name))
+    return max(1, min([TASKS_PER_SLOT_MAX, *fitting]))

@@ -1,0 +1,129 @@
+"""Stands before the chain's writer: a Pod or a Job that a pool can run goes into the journal instead."""
+
+import msgspec
+
+from veil.api.ports import ObjectWriter
+from veil.channel.remarks import remark
+from veil.errors import FieldError, Forbidden, ManifestInvalid
+from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.schemas import API_VERSION
+from veil.manifest.task_pools import POOL, is_task
+from veil.node.tasks.matching import Shape, obstacle, selects
+from veil.node.tasks.records import name_of
+from veil.node.tasks.runs import born
+from veil.node.tasks.scheduler import TaskScheduler
+from veil.objects.canonical import Admitted
+from veil.objects.metadata.finalizers import finalizers_of, of_programs
+from veil.objects.metadata.notes import Notes, notes_of, with_notes
+from veil.rollout.instance import desired_of
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
+from veil.types import Obj, rfc3339
+from veil.wire.codec import sha256
+from veil.wire.compatibility import TASK_POOLS
+from veil.wire.peers.tasks import GENERATIONS
+
+PODS_MAX = 10_000
+"""How many pods the tasks of one namespace may have or ask for, with the finished ones."""
+
+_CHANGEABLE = ("paused", "parallelism", "ttlSecondsAfterFinished")
+
+
+class TaskWriter:
+    """Implements :class:`veil.api.ports.ObjectWriter` on top of ``writer``."""
+
+    def __init__(self, writer: ObjectWriter, tasks: TaskScheduler) -> None:
+        self._writer = writer
+        self._tasks = tasks
+        self._node = tasks.node
+        self._records = tasks.records
+        self.undelete = writer.undelete
+        self.cordon = writer.cordon
+
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        if not self._pool_for(wanted, live):
+            self._writer.check(wanted, live)
+
+    async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
+        if not (pool := self._pool_for(wanted, live)):
+            return await self._writer.apply(wanted, live)
+        task = live or self._new(wanted, pool)
+        metadata = task["metadata"] | {"labels": wanted.parts.labels, "generation": task["metadata"]["generation"] + 1}
+        metadata = {name: value for name, value in metadata.items() if value != {}}
+        return self._write(task | {"metadata": metadata, "spec": wanted.spec}, wanted.parts.notes)
+
+    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+        return self._write(live, notes) if is_task(live) else await self._writer.annotate(live, notes, insists=insists)
+
+    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+        if not is_task(obj):
+            return await self._writer.defer(obj, cascade)
+        if not of_programs(finalizers_of(obj)):
+            return None
+        marks: Obj = {"deletionTimestamp": rfc3339(self._node.clock.now_s()), "deletionGracePeriodSeconds": 0}
+        if not is_bare(obj["spec"]) or desired_of(obj).is_over:
+            marks["annotations"] = obj["metadata"]["annotations"] | {RUNS_ON: "true"}
+        return self._write(obj | {"metadata": obj["metadata"] | marks}, None)
+
+    async def delete(self, obj: Obj) -> bool:
+        if not is_task(obj):
+            return await self._writer.delete(obj)
+        self._records.remove(obj)
+        return True
+
+    async def release(self, obj: Obj) -> None:
+        await (self.delete(obj) if is_task(obj) else self._writer.release(obj))
+
+    def _new(self, wanted: Admitted, pool: str) -> Obj:
+        parts, random = wanted.parts, self._node.random
+        generation = GENERATIONS[int.from_bytes(random.bytes(8)) % len(GENERATIONS)]
+        metadata = {"namespace": parts.namespace, "name": parts.name, "generation": 0, **born(random, self._node.clock.now_s())}
+        metadata["annotations"] = {TEMPLATE_GENERATION: str(generation)}
+        status = {POOL: {"name": pool, "namespaceUID": self._node.namespace_uid(parts.namespace)}}
+        return {"apiVersion": API_VERSION, "kind": "Workload", "metadata": metadata, "status": status}
+
+    def _write(self, task: Obj, notes: Notes | None) -> Obj:
+        if notes is not None:
+            if notes.references and notes.references != notes_of(task).references:
+                remark("metadata.ownerReferences: no owner deletes a task of a pool, so it stays until you delete it")
+            task = task | {"metadata": with_notes(task["metadata"], notes, sha256(msgspec.json.encode(notes)))}
+        self._records.write([task])
+        self._tasks.lifecycle.step()  # its pods are listed from now on
+        return self._records.find(name_of(task)) or task
+
+    def _pool_for(self, wanted: Admitted, live: Obj | None) -> str:
+        """Returns the pool that runs the object; empty if the chain is to have it. Raises ManifestInvalid, Forbidden."""
+        parts, spec = wanted.parts, wanted.spec
+        if parts.kind != "Workload":
+            return ""
+        if POOL in spec["template"] and not self._node.has_pools():
+            hint = (
+                f"ask an administrator to run `veil policy set --least-version {TASK_POOLS.version}` once all nodes are updated"
+            )
+            raise Forbidden("older nodes of this cluster cannot hold the slots of a TaskPool", hint=hint)
+        if live is not None:
+            return _unchanged_pool(live, spec) if is_task(live) else ""
+        shapes = {one["metadata"]["name"]: Shape.of(one["spec"]) for one in self._tasks.queues.pools(parts.namespace)}
+        obstacles = {name: self._obstacle(one, wanted) for name, one in shapes.items() if selects(one, parts.labels, spec)}
+        pool = next((name for name, why in obstacles.items() if not why), "")
+        for name, why in obstacles.items() if not pool else ():
+            remark(f"{parts.name} gets a placement of its own, not a slot of the TaskPool {name}: {why}")
+        if pool and self._tasks.pods_in(parts.namespace) + max(1, parts.replicas) > PODS_MAX:
+            hint = "delete finished Pods and Jobs, or set ttlSecondsAfterFinished"
+            raise Forbidden(f"exceeded quota: the tasks of a namespace have at most PODS_MAX={PODS_MAX} pods", hint=hint)
+        return pool
+
+    def _obstacle(self, pool: Shape, wanted: Admitted) -> str:
+        parts = wanted.parts
+        if not self._node.acts(parts.namespace):
+            return "only the first node in the namespace's homePeers runs tasks"
+        if parts.notes is not None and parts.notes.owners:
+            return "it has an owner, whose deletion every home node has to follow"
+        assert parts.resources is not None
+        return obstacle(pool, Shape(wanted.spec, parts.resources.total()))
+
+
+def _unchanged_pool(task: Obj, spec: Obj) -> str:
+    """Returns the task's pool. Raises ManifestInvalid if ``spec`` would run something else."""
+    if any(spec.get(name) != task["spec"].get(name) for name in (*spec, *task["spec"]) if name not in _CHANGEABLE):
+        raise ManifestInvalid([FieldError("spec", "what a task of a pool runs is immutable: delete it, and create it again")])
+    return str(task["status"][POOL]["name"])

@@ -1,0 +1,90 @@
+"""Lets a home node run tasks in the slots that another node holds for its namespace. No message has a figure of that node."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.wire.codec import Message
+from veil.wire.objects import BODY_MAX_BYTES
+from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
+from veil.wire.placement.rounds import Index, InstanceStatus
+from veil.wire.scalars import Bytes16, Bytes32, UInt
+
+TASKS = "tasks/1"
+TASK_NEWS = "task-news/1"
+"""A host sends this, without content, to be asked soon."""
+
+ORDERS_MAX = 12
+REPORTS_MAX = 64
+"""So many of the largest orders, and of the largest reports, fit into one message."""
+
+TICKETS_MAX = 8192
+
+TASKS_PER_SLOT_MAX = 32
+"""How many tasks run in one slot at a time, however little they ask for."""
+
+GENERATIONS = range(10**8, 10**9)
+"""A task's template generation is drawn from these, so its containers are not those of an earlier task of its name."""
+
+SLOT_LOST = "SlotLost"
+
+_Tickets = Annotated[tuple[Bytes16, ...], Meta(max_length=TICKETS_MAX)]
+
+
+class TaskOrder(Message, frozen=True, tag="veil/task-order.1"):
+    """Asks for one run of one replica of a task, in the namespace of its slot."""
+
+    ticket: Bytes16
+    """Names this run."""
+    slot: Bytes32
+    """The hash of the slot's leaf."""
+    workload: Annotated[str, Meta(max_length=63)]
+    generation: Annotated[int, Meta(ge=GENERATIONS.start, lt=GENERATIONS.stop)]
+    replica: Index
+    template: Annotated[bytes, Meta(max_length=BODY_MAX_BYTES)]
+    resources: Annotated[bytes, Meta(max_length=32 * 1024)]
+    """The encoded Body and Resources, as a binding has them."""
+
+
+class TaskReport(Message, frozen=True, tag="veil/task-report.1"):
+    """Says how one run fares."""
+
+    ticket: Bytes16
+    status: InstanceStatus
+    containers: Annotated[tuple[ContainerReport, ...], Meta(max_length=CONTAINERS_MAX)] = ()
+
+
+class TasksQuestion(Message, frozen=True, tag="veil/tasks-question.1"):
+    """Starts and drops runs, and asks for news."""
+
+    turn: Annotated[bytes, Meta(max_length=16)] = b""
+    """That of the last answer, whose reports the asker has recorded. With any other the host does nothing of this question, so
+    one that arrives late starts nothing again."""
+    start: Annotated[tuple[TaskOrder, ...], Meta(max_length=ORDERS_MAX)] = ()
+    drop: _Tickets = ()
+    expected: _Tickets = ()
+    """The runs that the host has accepted, and that have not ended."""
+
+
+class TasksAnswer(Message, frozen=True, tag="veil/tasks-answer.1"):
+    """Reports what has changed. An order that is neither accepted nor unknown has to wait until others have left its slot."""
+
+    turn: Bytes16
+    is_obeyed: bool
+    accepted: _Tickets = ()
+    unknown: _Tickets = ()
+    """The runs that the host neither has nor can have, because it lacks their slot."""
+    reports: Annotated[tuple[TaskReport, ...], Meta(max_length=REPORTS_MAX)] = ()
+
+
+class HostedTask(Message, frozen=True, tag="veil/hosted-task.1"):
+    """Is a host's record of a run. Once that has ended, its order has lost template and figures."""
+
+    order: TaskOrder
+    home: Bytes32
+    namespace: str
+    life: bytes
+    containers: tuple[str, ...]
+    datasets: tuple[str, ...]
+    end: TaskReport | None = None
+    log_bytes: UInt = 0
