@@ -2,6 +2,9 @@
 bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (20 minutes; OPTIONS=; root)
 	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
 
+bench-tasks: setup .setup/kubernetes ## 500 short Pods in a TaskPool, beside Kubernetes (6 minutes; OPTIONS=; root)
+	@$(BIN)/python -m bench.tasks --beside kubernetes $(OPTIONS)
+
 bench-isolation: setup ## whether connections slip through while the firewall's rules change, and how long 1,000 instances' take (a minute; root)
 	@$(BIN)/python -m bench.isolation
 

@@ -87,6 +87,7 @@ ALONE = {
 ON_A_CLUSTER = {
     "bench.rounds": ShortRun("--rounds 1 --json", "round_s"),
     "bench.apply": ShortRun("--rows three --runs 1 --json", "three_s"),
+    "bench.tasks": ShortRun("--tasks 2 --json", "transactions_per_task"),
     "bench.cost": ShortRun("--replicas 1 --runs 1 --json", "taken"),
     "bench.footprint": ShortRun("--dir {directory} --seconds 0.1 --json", "idle_rss_mb"),
     "bench.scale": ShortRun("--nodes 3 --size 1 --rest 0 --steps idle burst --json", '"missed": {}'),

@@ -1,0 +1,75 @@
+"""Pods and Jobs run in a pool's slot as true pods, and no other node learns of them."""
+
+import asyncio
+import json
+from contextlib import aclosing
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually
+from veil.client.api import ApiClient
+from veil.client.kinds import JOBS, PODS, Obj
+from veil.client.kubeconfig import load
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+
+WORK = {"name": "work", "persistentVolumeClaim": {"claimName": "pooled"}}
+LABELS = {"app": "pooled"}
+SET_UP = [
+    {"kind": "Secret", "stringData": {"word": "sesame"}},
+    {"kind": "PersistentVolumeClaim", "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "8Mi"}}}},
+    {
+        "apiVersion": "veil.dev/v1alpha1",
+        "kind": "TaskPool",
+        "spec": {"selector": "app=pooled", "slot": {"cpu": "100m", "memory": "128Mi"}, "volumes": [WORK]},
+    },
+]
+
+
+def pod_spec(**scripts: str) -> Obj:
+    common = {
+        "image": "veil.dev/busybox:1",
+        "env": [{"name": "WORD", "valueFrom": {"secretKeyRef": {"name": "pooled", "key": "word"}}}],
+        "volumeMounts": [{"name": "work", "mountPath": "/work"}, {"name": "own", "mountPath": "/own"}],
+    }
+    containers = [{"name": name, "command": ["sh", "-c", script], **common} for name, script in scripts.items()]
+    return {"restartPolicy": "Never", "containers": containers, "volumes": [WORK, {"name": "own", "emptyDir": {}}]}
+
+
+async def until_ended(api: ApiClient, container: str) -> Obj:
+    async with asyncio.timeout(4 * PATIENCE_S), aclosing(api.watch(PODS, "default", labels="app=pooled")) as changes:
+        async for change in changes:
+            states = {one["name"]: one["state"] for one in change.object.get("status", {}).get("containerStatuses", ())}
+            if "terminated" in states.get(container, ()) and not any("waiting" in one for one in states.values()):
+                return change.object
+    raise AssertionError("the watch has ended")
+
+
+async def test_a_pod_and_a_job_share_a_slot_and_a_claim(cluster: Cluster, tmp_path: Path) -> None:
+    if cluster.runtime == "process":
+        pytest.skip("plain processes have no volumes")
+    file = tmp_path / "pool.yaml"
+    file.write_text("\n---\n".join(json.dumps({"apiVersion": "v1", "metadata": {"name": "pooled"}} | one) for one in SET_UP))
+    cluster.veil("apply", "-f", str(file))
+    async with ApiClient(load(cluster.directory / "kubeconfig")) as api:
+        spec = pod_spec(main="echo $WORD > /work/word; echo result > /own/result", beside="sleep 600")
+        pod = {"metadata": {"generateName": "pooled-", "labels": LABELS}, "spec": spec | {"terminationGracePeriodSeconds": 0}}
+        name = (await api.create(PODS, pod, "default"))["metadata"]["name"]
+        assert (await until_ended(api, "main"))["status"]["phase"] == "Running"
+        assert cluster.veil("exec", name, "-c", "beside", "--", "cat", "/own/result").stdout == "result\n"
+
+        template = {"metadata": {"labels": LABELS}, "spec": pod_spec(reader="cat /work/word")}
+        await api.create(JOBS, {"metadata": {"name": "pooled-job"}, "spec": {"template": template}}, "default")
+        reader = (await until_ended(api, "reader"))["metadata"]["name"]
+        cluster.veil("wait", "job/pooled-job", "--for", "condition=Complete")
+        assert b"".join([piece async for piece in api.logs(PODS, reader, "default", follow=True)]) == b"sesame\n"
+
+        instances = [one for one in cluster.get("instances") if one["spec"]["workload"].startswith("pooled")]
+        assert (len(instances), len({one["status"]["placement"]["leaf"] for one in instances})) == (3, 1)
+        assert "pooled-" not in cluster.veil("get", "workloads", at="node-2").stdout
+        await api.delete(JOBS, "pooled-job", "default")
+        await api.delete(PODS, name, "default")
+    cluster.veil("delete", "-f", str(file))
+    eventually(lambda: not any("beside" in id for ids in cluster.all_containers().values() for id in ids), what="no container")
+    eventually(lambda: "pooled" not in cluster.veil("get", "instances").stdout, what="the slot's end")
