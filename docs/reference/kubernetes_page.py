@@ -17,7 +17,7 @@ def tables() -> dict[str, list[list[str]]]:
         "Accepted without effect": [["field, label or annotation", "why", "no warning for"], *_rows(ignored)],
         "Refused": [["field, label or annotation", "why, and what to do", "accepted values"], *_rows(refused)],
         "Finalizers": [
-            ["kind", "accepted"],
+            ["kind", "finalizers"],
             *([kind, ", ".join(f"`{one}`" for one in names)] for kind, names in FINALIZERS.items()),
         ],
     }

@@ -23,7 +23,7 @@ from veil.errors import NotFound, VeilError
 from veil.gitops.finalizer import is_held
 from veil.objects.assemble import API_VERSION
 from veil.objects.canonical import Admitted
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.types import LogOptions, Obj, SystemClock
@@ -59,7 +59,7 @@ class FakeWriter:
         uid = live["metadata"]["uid"] if live else str(uuid.uuid4())
         return {**obj, "metadata": {**metadata, "uid": uid, "generation": self._generations[key]}}
 
-    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+    async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         """There is no other node to share them with."""
         return live
 

@@ -35,6 +35,7 @@ _APPLIED = {
 _SHOWN = {
     "": "endpoints events namespaces pods/log",
     "apps": "controllerrevisions replicasets",
+    "coordination.k8s.io": "leases",
     "discovery.k8s.io": "endpointslices",
     "metrics.k8s.io": "pods",
     GROUP: "instances instances/log namespaces workloads/rounds",

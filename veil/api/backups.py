@@ -41,7 +41,7 @@ class BackupSource(Protocol):
 
 def check_rules(obj: Obj, live: Obj | None) -> None:
     """Raises Conflict if the write would remove a rule that is in use."""
-    if live is not None and restoring_of(live) and backup_rules(live).keys() - backup_rules(obj).keys():
+    if live is not None and restoring_of(obj) and backup_rules(live).keys() - backup_rules(obj).keys():
         raise Conflict("a restore is running, and needs the annotation veil.dev/backup", hint="remove it when that has ended")
 
 

@@ -7,7 +7,7 @@ from typing import Protocol
 from veil.access.rules import ApiAction
 from veil.access.users import ApiUser
 from veil.objects.canonical import Admitted
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
 
@@ -27,7 +27,7 @@ class ObjectWriter(Protocol):
         """
         ...
 
-    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+    async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         """Gives ``live`` other annotations, finalizers and owner references. Returns and raises as :meth:`apply` does.
 
         It returns ``live`` if annotations cannot be shared. With ``insists``, for a compare-and-swap, it raises instead.

@@ -64,7 +64,7 @@ def admissible(
 
 
 def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple[str, ...]:
-    """Judges a write that changes only local metadata as a new object is judged, and returns warnings for the client.
+    """Judges a write that changes only metadata as a new object is judged, and returns warnings for the client.
 
     Raises ManifestInvalid with the errors that ``live`` does not have already: those must not keep anybody from mending it.
     """

@@ -52,7 +52,7 @@ from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of, is_waiting, of_programs
-from veil.objects.metadata.notes import Notes, following
+from veil.objects.metadata.notes import ObjectNotes, following
 from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
@@ -422,7 +422,7 @@ class Verbs:
         return Written(self._shown(caller, kind, new), live is None, warnings + more)
 
     async def _anchor(
-        self, kind: Kind, live: Obj | None, new: Obj, admitted: Admitted | None, notes: Notes | None, *, insists: bool
+        self, kind: Kind, live: Obj | None, new: Obj, admitted: Admitted | None, notes: ObjectNotes | None, *, insists: bool
     ) -> tuple[Obj, tuple[str, ...]]:
         """Writes what has changed of a chain-held object. Returns it as it is stored, and warnings."""
         check_rules(new, live)

@@ -1,6 +1,6 @@
 """Merges the annotations of objects that Git describes: those that the repository has dropped go, those of others stay.
 
-Each node has its own annotations of an object, and among them the names of those that came from Git.
+One annotation has the names of those that came from Git.
 """
 
 from collections.abc import Mapping

@@ -169,7 +169,7 @@ def plan(facts: Facts) -> SyncPlan:
             drifted.append(identity)
         elif noted != notes:
             change.append({**shown, "spec": live.get("spec") or {}})  # with what this node cannot read left out, as it is
-            if not noted.items() <= notes.items():  # a node that takes over has none of the annotations of the one before
+            if not noted.items() <= notes.items():  # a node that takes over may lack the annotations of the one before
                 drifted.append(identity)
         else:
             unchanged[identity] = _uid(live)

@@ -15,7 +15,7 @@ from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.objects.canonical import plain_lists
 from veil.objects.metadata.finalizers import with_deletion
-from veil.objects.metadata.notes import OWN_ANNOTATIONS, SHOWN_NOTES, Notes, shown_digest, with_notes
+from veil.objects.metadata.notes import OWN_ANNOTATIONS, SHOWN_NOTES, ObjectNotes, shown_digest, with_notes
 from veil.objects.split import join
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
 from veil.store.rows import ObjectRow
@@ -96,7 +96,7 @@ def with_spec(
     return obj | ({"status": status} if status else {})
 
 
-def with_metadata(obj: Obj, row: ObjectRow, envelope: Envelope, notes: Notes | None) -> Obj:
+def with_metadata(obj: Obj, row: ObjectRow, envelope: Envelope, notes: ObjectNotes | None) -> Obj:
     """Returns ``obj`` with the envelope's ``notes``, unless they are unknown, and with what the envelope says of a deletion."""
     steering = envelope.steering
     metadata = obj["metadata"] if notes is None else with_notes(obj["metadata"], notes, steering.notes)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from veil.manifest.schemas import Schema, schema
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.objects.split import ObjectParts, join, split
 from veil.types import Obj
 from veil.wire.objects import Envelope
@@ -29,7 +29,7 @@ class Admitted:
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
         return cls(parts, plain_lists(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
 
-    def with_notes(self, notes: Notes | None) -> "Admitted":
+    def with_notes(self, notes: ObjectNotes | None) -> "Admitted":
         """Returns the same write with new notes."""
         return Admitted(replace(self.parts, notes=notes), self.spec)
 

@@ -9,7 +9,7 @@ from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.store.projection import Projection
 from veil.store.rows import DeletedRow
 from veil.types import Digest, ObjectId, PeerId, Secret, namespace_of
@@ -86,14 +86,14 @@ class Contents:
         opened = await self._opened(envelope, Digest(envelope.template))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
-    async def notes(self, envelope: Envelope) -> Notes | None:
+    async def notes(self, envelope: Envelope) -> ObjectNotes | None:
         """Returns an object's notes, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
         digest = Digest(envelope.steering.notes)
         if not digest or (key := await self.key(envelope, digest)) is None:
             return None
         body = decode(open_part(await self._sealed(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
         try:
-            return msgspec.convert(body.spec, Notes)
+            return msgspec.convert(body.spec, ObjectNotes)
         except msgspec.ValidationError as error:
             raise Untrusted(f"the metadata of {envelope.kind} {envelope.name} is malformed: {error}") from error
 

@@ -27,7 +27,7 @@ from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble, with_metadata
 from veil.objects.claims.views import as_read
 from veil.objects.contents import Contents
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
 from veil.store.ahead import Key
@@ -74,7 +74,7 @@ class _Parts(NamedTuple):
     resources: Resources | None
     template: Body | None
     record: Body | None
-    notes: Notes | None
+    notes: ObjectNotes | None
     complete: bool
 
 
@@ -219,7 +219,7 @@ class ChainReader:
             del self._due[key]
 
     def _note_annex(self, key: Key, digest: bytes) -> None:
-        """Notes which annex an object names now (empty for none), and forgets one that no object names any more."""
+        """ObjectNotes which annex an object names now (empty for none), and forgets one that no object names any more."""
         before = self._annex_of.pop(key, None)
         if digest:
             self._annex_of[key] = digest

@@ -29,7 +29,7 @@ from veil.manifest.values.container_resources import (
     written_in,
 )
 from veil.manifest.values.quantity import parse_bytes
-from veil.objects.metadata.notes import Notes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
@@ -73,7 +73,7 @@ class ObjectParts:
     """What is to be sealed besides, when confidential: the template without its figures. For HOMES_KINDS it is the whole spec."""
     record: Obj | None = None
     """What was applied from a GitSource, to be sealed as its spec is. None as long as nothing was."""
-    notes: Notes | None = None
+    notes: ObjectNotes | None = None
     """New annotations, finalizers and owner references. None keeps those that the object has."""
 
     @property

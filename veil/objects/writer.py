@@ -40,9 +40,9 @@ from veil.objects.contents import fetch_annex
 from veil.objects.copies import Copies
 from veil.objects.demands import Demands
 from veil.objects.enveloping import Enveloping
-from veil.objects.metadata.notes import Notes, notes_of, shown_digest
+from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.objects.metadata.owners import row_of
-from veil.objects.metadata.sharing import Noted, Sharing, carried_over, has_only_annotations, steered
+from veil.objects.metadata.sharing import NotedEnvelope, Sharing, carried_over, has_only_annotations, steered
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
@@ -196,7 +196,7 @@ class ChainWriter:
                 return await self.annotate(written, notes_of(written))
         return written
 
-    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+    async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         """Anchors new notes alone, see :class:`veil.api.ports.ObjectWriter`. It needs no key epoch, and opens no spec."""
         row, before = self._before(_parts_of(live), live)
         if row is None or before is None or row.deleting:
@@ -209,7 +209,7 @@ class ChainWriter:
         row = row_of(obj, self._projection)
         before = envelope_of(row) if row is not None and not row.deleting else None
         marked = self._sharing.marked(before, obj, cascade) if before is not None else None
-        return None if marked is None else await self._steer(obj, Noted(marked))
+        return None if marked is None else await self._steer(obj, NotedEnvelope(marked))
 
     async def spare(self, obj: Obj) -> bool:
         """Takes back a deletion that :meth:`defer` has marked, and the object's owners. False if there is no such deletion."""
@@ -221,7 +221,7 @@ class ChainWriter:
         await self._steer(obj, await self._sharing.noted(envelope, notes, obj, self._readers(before, obj["spec"]), insists=True))
         return True
 
-    async def _steer(self, live: Obj, noted: Noted, *, insists: bool = False) -> Obj:
+    async def _steer(self, live: Obj, noted: NotedEnvelope, *, insists: bool = False) -> Obj:
         """Anchors an envelope that differs only in notes and deletion, and stores the object ahead of the reader."""
         parts = _parts_of(live)
         (row, before), what = self._before(parts, live), f"{parts.kind} {_named(parts.namespace, parts.name)}"
@@ -253,7 +253,9 @@ class ChainWriter:
             return self._store.put(steered_so(shown))
         return steered_so(live)
 
-    async def _fitted(self, noted: Noted, before: Envelope | None, *, insists: bool) -> tuple[Noted, WrittenEnvelope]:
+    async def _fitted(
+        self, noted: NotedEnvelope, before: Envelope | None, *, insists: bool
+    ) -> tuple[NotedEnvelope, WrittenEnvelope]:
         """Returns the envelope's bytes. Annotations give way to an object that fits only without their digest."""
         try:
             return noted, await self._enveloping.write(noted.envelope, before)
@@ -263,7 +265,7 @@ class ChainWriter:
         plain = steered(noted.envelope, notes=b"")
         written = await self._enveloping.write(plain, before)
         remark("only this node has the annotations, because the public envelope is full: shorten names or selectors")
-        return Noted(plain), written
+        return NotedEnvelope(plain), written
 
     def _readers(self, envelope: Envelope, spec: Obj) -> Homes:
         """Returns the nodes that read an object's notes. The registry learns a Namespace's home nodes after its envelope."""

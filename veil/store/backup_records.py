@@ -1,6 +1,6 @@
 """Keeps what home nodes have to agree on about copies in ConfigMaps, which are sealed to them and outlive every node.
 
-Annotations stay on the node that was asked, so that node writes the rules of a claim or a StatefulSet into one ConfigMap. Each
+A rule outlives its annotations, so the node that was asked writes the rules of a claim or a StatefulSet into one ConfigMap. Each
 claim has another for its copies, its last failure and its restore. No template names them, so a change restarts nothing.
 """
 

@@ -384,6 +384,8 @@ def test_discovery_has_what_clients_wait_for() -> None:
         "gateway.networking.k8s.io",
         "rbac.authorization.k8s.io",
         "policy",
+        "coordination.k8s.io",
+        "apiextensions.k8s.io",
         "authorization.k8s.io",
     ]
 
@@ -392,10 +394,12 @@ def test_openapi_is_made_of_the_schemas() -> None:
     documents = openapi.documents({kind: schema(kind) for kind in SCHEMA_KINDS})
     assert set(msgspec.json.decode(documents[""])["paths"]) == {
         "api/v1",
+        "apis/apiextensions.k8s.io/v1",
         "apis/apps/v1",
         "apis/autoscaling/v1",
         "apis/autoscaling/v2",
         "apis/batch/v1",
+        "apis/coordination.k8s.io/v1",
         "apis/discovery.k8s.io/v1",
         "apis/gateway.networking.k8s.io/v1",
         "apis/networking.k8s.io/v1",

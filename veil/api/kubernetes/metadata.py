@@ -9,7 +9,7 @@ from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.values import patches
 from veil.objects.assemble import with_own_annotations
 from veil.objects.metadata.finalizers import finalizers_of, of_programs
-from veil.objects.metadata.notes import FIELDS, SHOWN_NOTES, Notes, Owner, notes_of, shown_digest, uid_in
+from veil.objects.metadata.notes import FIELDS, SHOWN_NOTES, ObjectNotes, Owner, notes_of, shown_digest, uid_in
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
 
@@ -17,7 +17,7 @@ _WRITTEN = (*FIELDS, "managedFields")
 _STORED_AS = {kind.resource.kind: kind.stored for kind in KINDS if kind.anchored} | {"Pod": "Workload"}
 
 
-def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> Notes | None:
+def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> ObjectNotes | None:
     """Returns the notes of ``new`` with the owners that exist now; None if they stay as they are. Raises ManifestInvalid."""
     for field, item, words in (("finalizers", str, "names"), ("ownerReferences", dict, "objects")):
         listed = new["metadata"].get(field) or []
@@ -25,7 +25,7 @@ def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> Notes | Non
         if not is_stored and not (isinstance(listed, list) and all(isinstance(one, item) for one in listed)):
             raise ManifestInvalid([FieldError(f"metadata.{field}", f"must be a list of {words}")])
     notes = notes_of(new)
-    if notes == (notes_of(live) if live else Notes()):
+    if notes == (notes_of(live) if live else ObjectNotes()):
         return None
     if live and live["metadata"].get("deletionTimestamp") and set(of_programs(notes.finalizers)) - set(finalizers_of(live)):
         raise ManifestInvalid([FieldError("metadata.finalizers", "none can be added while the object is being deleted")])

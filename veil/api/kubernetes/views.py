@@ -51,7 +51,7 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
         return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
     if kind is BARE_POD and obj["metadata"].get("deletionTimestamp") and not desired_of(obj).replicas:
-        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed"}}
+        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed", "veilStatus": "Terminating"}}
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:

@@ -66,6 +66,7 @@ _OWN_PODS = "Veil counts the replicas of the workload, whatever their other labe
 _HISTORY = "a node keeps 10 revisions"
 
 _IGNORED: Mapping[str, tuple[Any, ...]] = {
+    "ObjectMeta.ownerReferences": ("those of a template reach no object: write them into the object's own metadata",),
     "DeploymentSpec.revisionHistoryLimit": (_HISTORY, (10,)),
     "DeploymentSpec.progressDeadlineSeconds": ("a rollout waits as long as it takes", (600,)),
     "DaemonSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
@@ -240,7 +241,7 @@ _OF_OBJECTS = ("uid", "resourceVersion", "generation", "deletionTimestamp", "del
 
 _PARTLY: Mapping[str, tuple[Any, ...]] = {
     **{f"ObjectMeta.{name}": ("a template has only labels and annotations: remove it",) for name in _OF_OBJECTS},
-    "ObjectMeta.finalizers": ("no finalizer keeps the pod of a template: remove it, and clean up in a preStop hook",),
+    "ObjectMeta.finalizers": ("that of a template keeps nothing: remove it, and write it into the object's own metadata",),
     "PodSpec.affinity": (
         "a pod of Kubernetes' kinds can require a nodeAffinity with In, NotIn, Exists and DoesNotExist, and a podAntiAffinity "
         "whose labelSelector names labels of these pods, by veil.dev/organisation, topology.kubernetes.io/region, "

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from veil.manifest.fates.fields import FATES, OTHER_RESOURCE, Fate, Treatment
 from veil.manifest.fates.messages import FieldPath, fields_of, short
-from veil.manifest.fates.metadata import fates_in
+from veil.manifest.fates.metadata import FINALIZERS, fates_in
 from veil.types import Obj
 
 _EXTENDED = {
@@ -67,7 +67,10 @@ def in_metadata(metadata: Any, kind: str, path: FieldPath = ("metadata",)) -> It
     if isinstance(metadata, dict):
         for (part, *name), fate in fates_in(metadata, kind):
             yield Unhonoured((*path, part, *name), fate, metadata[part][name[0]] if name else None)
-        yield from unhonoured(metadata, _METADATA, path)
+        found = unhonoured(metadata, _METADATA, path)
+        yield from (one for one in found if one.path != ("metadata", "ownerReferences"))
+        if path != ("metadata",) and metadata.get("finalizers") not in (None, [], [*FINALIZERS.get(kind, ())]):
+            yield Unhonoured((*path, "finalizers"), Fate(Treatment.REFUSED, FATES["ObjectMeta.finalizers"].why))
 
 
 def misspelt(metadata: Obj) -> list[str]:

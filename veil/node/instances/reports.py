@@ -145,7 +145,7 @@ class InstanceReports:
         self._note(of, (spec["generation"], spec["replica"]), (status, bound))
 
     def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
-        """Notes what was said of a replica; None forgets it."""
+        """ObjectNotes what was said of a replica; None forgets it."""
         replicas = self._said.setdefault(of, {})
         before = replicas.pop(one, None)
         if said is not None:

@@ -31,7 +31,7 @@ class Owner(msgspec.Struct, frozen=True):
     generation: int
 
 
-class Notes(msgspec.Struct, frozen=True, omit_defaults=True):
+class ObjectNotes(msgspec.Struct, frozen=True, omit_defaults=True):
     """Holds the metadata that home nodes share."""
 
     annotations: dict[str, str] = {}
@@ -47,12 +47,12 @@ class _Shown(msgspec.Struct, frozen=True, omit_defaults=True):
     owners: dict[str, Owner] = {}
 
 
-def notes_of(obj: Obj) -> Notes:
+def notes_of(obj: Obj) -> ObjectNotes:
     """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
     metadata = obj["metadata"]
     listed, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
     references = [one for one in listed if isinstance(one, dict)] if isinstance(listed, list) else []
-    return Notes(
+    return ObjectNotes(
         annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},
         finalizers=[name for name in finalizers_of(obj) if name != FINALIZER],
         references=references,
@@ -69,7 +69,7 @@ def shown_digest(metadata: Obj) -> bytes:
     return _shown(metadata).digest
 
 
-def with_notes(metadata: Obj, notes: Notes, digest: bytes) -> Obj:
+def with_notes(metadata: Obj, notes: ObjectNotes, digest: bytes) -> Obj:
     """Returns ``metadata`` with ``notes`` in place of those before. Annotations that were never shared stay."""
     before = _shown(metadata)
     if before.digest == digest:

@@ -7,7 +7,7 @@ from veil.errors import VeilError
 from veil.homes.acting import ActingHome
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.objects.contents import Contents
-from veil.objects.metadata.notes import Notes, notes_of, shown_digest
+from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -28,7 +28,7 @@ class NotesResealing:
         store: ObjectStore,
         contents: Contents,
         acting: ActingHome,
-        annotate: Callable[[Obj, Notes], Awaitable[Obj]],
+        annotate: Callable[[Obj, ObjectNotes], Awaitable[Obj]],
     ) -> None:
         self._peer = peer
         self._projection = projection

@@ -17,7 +17,7 @@ from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.contents import Contents
 from veil.objects.metadata.finalizers import FOREGROUND, UNREAD, cascade_in, finalizers_of, of_programs
-from veil.objects.metadata.notes import Notes, notes_of, shown_digest, uid_in
+from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest, uid_in
 from veil.objects.metadata.owners import dependents_in, has_pods, living
 from veil.objects.sealing import Homes, seal_to_homes
 from veil.store.objects import ObjectStore
@@ -33,11 +33,11 @@ _KEPT = ("notes", "held", "owned", "deleted_at", "cascade", "stopping")
 _ASK_A_HOME = "ask one of the namespace's home nodes"
 
 
-class Noted(NamedTuple):
+class NotedEnvelope(NamedTuple):
     """Holds an envelope, and the notes that it names with their sealed part if they are new."""
 
     envelope: Envelope
-    notes: Notes | None = None
+    notes: ObjectNotes | None = None
     content: bytes = b""
 
 
@@ -69,14 +69,16 @@ class Sharing:
         """An older node would delete an object in spite of its finalizers."""
         return SHARED_METADATA.is_in(least_version_in(self._projection.policy()))
 
-    async def noted(self, envelope: Envelope, notes: Notes | None, live: Obj | None, homes: Homes, *, insists: bool) -> Noted:
+    async def noted(
+        self, envelope: Envelope, notes: ObjectNotes | None, live: Obj | None, homes: Homes, *, insists: bool
+    ) -> NotedEnvelope:
         """Returns ``envelope`` with ``notes``. Annotations that cannot be shared stay here, unless the client ``insists``.
 
         Raises Forbidden, Conflict, LimitExceeded.
         """
         if notes is None:
-            return Noted(envelope)
-        steering, before = envelope.steering, notes_of(live) if live else Notes()
+            return NotedEnvelope(envelope)
+        steering, before = envelope.steering, notes_of(live) if live else ObjectNotes()
         guards = (of_programs(notes.finalizers), notes.references) != (of_programs(before.finalizers), before.references)
         if steering.cascade and steering.cascade not in notes.finalizers:
             envelope = steered(envelope, cascade="")
@@ -88,19 +90,19 @@ class Sharing:
                     "only this node has the annotations, and finalizers and ownerReferences have no effect, until an "
                     f"administrator runs `veil policy set --least-version {SHARED_METADATA.version}`"
                 )
-            return Noted(envelope)
+            return NotedEnvelope(envelope)
         if steering.notes and live and shown_digest(live["metadata"]) != steering.notes:
             if envelope.steering != steering:
-                return Noted(envelope)
+                return NotedEnvelope(envelope)
             if not await self._may_replace_unread(envelope, homes, insists=insists or guards):
-                return Noted(envelope)
+                return NotedEnvelope(envelope)
         try:
             return self._sealed(envelope, notes, before, homes)
         except LimitExceeded as error:
             if guards or insists:
                 raise LimitExceeded(f"the metadata is too large: {error.message}", hint="shorten the annotations") from error
             remark(f"only this node has the annotations: {error.message}")
-            return Noted(envelope)
+            return NotedEnvelope(envelope)
 
     async def _may_replace_unread(self, envelope: Envelope, homes: Homes, *, insists: bool) -> bool:
         """True on a home node if none of the present ones has a key."""
@@ -116,7 +118,7 @@ class Sharing:
         remark(f"only this node has your annotations, because it cannot read {what}: {_ASK_A_HOME}")
         return False
 
-    def _sealed(self, envelope: Envelope, notes: Notes, before: Notes, homes: Homes) -> Noted:
+    def _sealed(self, envelope: Envelope, notes: ObjectNotes, before: ObjectNotes, homes: Homes) -> NotedEnvelope:
         owners = {
             uid: owner
             for uid, owner in notes.owners.items()
@@ -130,7 +132,7 @@ class Sharing:
         notes = replace(notes, owners=owners, finalizers=[name for name in notes.finalizers if name != UNREAD])
         content = seal_to_homes(Body(spec=msgspec.to_builtins(notes)), "template", envelope.object_id, homes)
         held = bool(of_programs(notes.finalizers))
-        return Noted(steered(envelope, notes=sha256(content), held=held, owned=bool(owners)), notes, content)
+        return NotedEnvelope(steered(envelope, notes=sha256(content), held=held, owned=bool(owners)), notes, content)
 
     def marked(self, envelope: Envelope, obj: Obj, cascade: str) -> Envelope | None:
         """Returns the envelope of an object whose deletion has to wait; None if the registry can delete it now."""

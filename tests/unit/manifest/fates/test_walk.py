@@ -138,6 +138,8 @@ class Walk:
         key, here = f"{short(message)}.{field.name}", (*path, field.name)
         if key in NOT_THE_AUTHORS and (path == ("metadata",) or "volumeClaimTemplates" in path):
             return
+        if path == ("metadata",) and field.name in ("finalizers", "ownerReferences"):  # tests/unit/node/owners has these
+            return
         is_whole = key in FATES and FATES[key].treatment is not Treatment.PARTLY
         if key in VALUES or is_whole or not fields_of(field.type):
             for value in VALUES.get(key) or [shaped(field, OF_TYPE.get(field.type) or filled(field.type))]:

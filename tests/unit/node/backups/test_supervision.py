@@ -5,7 +5,7 @@ from typing import Any, cast
 import pytest
 
 from tests.unit.node.backups.home import KEY, NEW, OLD, BackupHome
-from veil.api.backups import record_rules
+from veil.api.backups import check_rules, record_rules
 from veil.api.metrics.backups import backup_metrics
 from veil.backups.secret import claim_password
 from veil.backups.snapshots import CANNOT_RESTORE
@@ -127,7 +127,7 @@ async def test_only_a_change_of_the_annotations_changes_the_rule() -> None:
     assert await after(daily, daily) == ["hourly"], "a node with older annotations"
     assert await after(bare, bare) == ["hourly"], "a node that never had them"
     with pytest.raises(Conflict, match="a restore is running"):
-        await after(hourly, {**bare, "status": {"restoring": [0]}})
+        check_rules({**bare, "status": {"restoring": [0]}}, hourly)
     assert await after(hourly, bare) == []
 
 
