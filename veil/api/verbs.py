@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
+from veil.api.kubernetes.task_labels import task_filter
 from veil.access.roles import RoleKey
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
@@ -159,7 +160,8 @@ class Verbs:
             return lambda obj: matches(obj) and any(map(of_served, (obj, *also_about(obj, self._store))))
         if target.kind.resource == PODS and _BY_NAME.search(fields):
             return lambda obj: matches(obj) and self._is_called(caller, target.kind, obj, of_served)
-        return lambda obj: matches(obj) and of_served(served(caller, target.kind, obj, self._store))
+        may_match = task_filter(labels, self._store)
+        return lambda obj: matches(obj) and may_match(obj) and of_served(served(caller, target.kind, obj, self._store))
 
     def concerned(self, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Returns a test of whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has

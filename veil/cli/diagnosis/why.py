@@ -111,7 +111,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     if resource.kind == CLAIMS.kind and name:
         claim = client.get(CLAIMS, name, where)
         return [_diagnosis(CLAIMS.kind, claim, "Bound", condition_of(claim))]
-    if resource.kind in ("Deployment", "StatefulSet", "DaemonSet", "Job"):
+    if resource.kind in ("Deployment", "StatefulSet", "DaemonSet", "Job", "TaskPool"):
         resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"

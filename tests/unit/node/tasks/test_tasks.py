@@ -6,9 +6,11 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.waiting import calls
+from veil.api import verbs
 from tests.doubles.api import FakeExecs
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.tasks.pool_world import HOME, PoolWorld, eventually, pod_spec
+from tests.unit.node.tasks.pool_world import USER, target, HOME, PoolWorld, eventually, pod_spec
 from veil.api.kinds import BARE_POD, CONFIGMAP, JOB, POD, TASKPOOL
 from veil.api.restarts import PodRestarts
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, ManifestInvalid
@@ -81,6 +83,18 @@ async def test_a_deleted_pod_of_a_job_is_a_failed_try_and_no_restart(world: Pool
     await restarts.replace(run, grace_s=None)
     await eventually(lambda: not host.machine.records)
     assert (world.pods(), world.get(JOB, "work")["status"]["failed"], world.starts) == ([], 1, 1)
+
+
+async def test_a_list_by_labels_makes_pods_only_of_the_tasks_that_have_them(world: PoolWorld, monkeypatch: pytest.MonkeyPatch) -> None:
+    await world.pool()
+    await world.job("a", parallelism=3)
+    await world.job("b", template={"metadata": {"labels": {"step": "b"}}, "spec": pod_spec()})
+    await world.create(BARE_POD, "c", pod_spec(), labels={"step": "c"})
+    made = calls(monkeypatch, verbs, "served")
+    for labels in ("job-name=b", "step=b", "step=c"):
+        (found,) = world.verbs.select(USER, target(POD), {"labelSelector": labels})
+        assert found["metadata"]["name"].startswith(labels[-1])
+    assert len(made) <= 6
 
 
 async def test_a_finalizer_keeps_a_deleted_task(world: PoolWorld) -> None:

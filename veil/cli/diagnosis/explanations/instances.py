@@ -199,6 +199,7 @@ ENDING: dict[str, str] = {
 WELL: dict[str, str] = {
     "QuorumAgreed": "More committee members than the minimum agreed on the decision.",
     "Appended": "It has a node, and the placement is on the chain.",
+    "InSlot": "It runs in a slot of a TaskPool, and has no placement of its own.",
     "Countersigned": "It has a node. Two coordinators have signed the placement, which goes on the chain later.",
     "AllPlaced": "Every replica has a node.",
     "AllAvailable": "Every replica is ready.",

@@ -124,6 +124,14 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "A node has not told the new coordinator what it runs, so the coordinator waits for one lease.",
         WAIT,
     ),
+    "NoSlot": (
+        "Its TaskPool is gone, or its slots cannot run it.",
+        "Apply a pool of that name that can run it, or delete the task and create it again.",
+    ),
+    "SlotLost": (
+        "Its slot ended while it ran: the pool was changed or deleted, or the node was drained.",
+        "Check what it has done so far, and create it again.",
+    ),
     "NodeLost": (
         Cause.NODE_LOST,
         "The node that ran it is silent.",

@@ -1,0 +1,25 @@
+"""Programs look for one task among thousands by its labels. These are judged without making a Pod of each."""
+
+from veil.manifest.pod_labels import given_labels
+from veil.manifest.task_pools import is_task
+from veil.manifest.values.selectors import Match, by_labels
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+
+def task_filter(selector: str, store: ObjectStore) -> Match:
+    """Returns a test that is false for the Instance of a task whose Pod lacks the labels, and true for every other object."""
+    match = by_labels(selector)
+
+    def may_match(obj: Obj) -> bool:
+        if obj["kind"] != "Instance" or not is_task(obj):
+            return True
+        metadata, spec = obj["metadata"], obj["spec"]
+        task = store.find("Workload", metadata["namespace"], spec["workload"])
+        if task is None or not is_task(task):
+            return True
+        template = task["spec"]["template"]
+        written = template.get("metadata", {}).get("labels", {})
+        return match(metadata["labels"] | written | given_labels(template, spec["workload"], spec["replica"]))
+
+    return may_match
