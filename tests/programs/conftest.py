@@ -1,5 +1,6 @@
 """One cluster for all programs, and a namespace for each test."""
 
+import re
 import tempfile
 from collections.abc import Iterator
 from itertools import count
@@ -24,7 +25,8 @@ def cluster() -> Iterator[Cluster]:
             made.veil("dev", "up", *where)
             made.veil("dev", "stop", *where)
             for settings in made.directory.glob("nodes/*/node.env"):
-                settings.write_text(f"{settings.read_text()}\nVEIL_HOST_PATHS={shared}\n")
+                whole = re.sub(r"VEIL_CAPACITY_SHARE=.*\n", "", settings.read_text())  # engines ask for a core for each task
+                settings.write_text(f"{whole}\nVEIL_HOST_PATHS={shared}\n")
             made.veil("dev", "start", *where)
             yield made
         finally:
@@ -35,5 +37,5 @@ def cluster() -> Iterator[Cluster]:
 def desk(cluster: Cluster, tmp_path: Path) -> Iterator[Desk]:
     made = Desk(cluster, tmp_path, f"program-{next(_NUMBERS)}")
     yield made
-    print(made.run("kubectl", "get", "pods,jobs,events"))
+    print(made.run("kubectl", "get", "pods,jobs"))
     made.run("kubectl", "delete", "workloads", "--all")

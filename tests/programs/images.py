@@ -31,7 +31,8 @@ def load(cluster: Cluster, name: str, files: Mapping[str, Path], variables: Iter
             out.add(file.resolve(), path)
     packed = PackedLayer(sha256(layer.getvalue()), compress(layer.getvalue(), 1))
     with tempfile.TemporaryDirectory() as directory:
-        write_image(image := Path(directory, "image.tar"), packed, {"Env": ["PATH=/bin:/usr/bin:/packages/bin", *variables]})
+        config = {"Entrypoint": [], "Env": ["PATH=/bin:/usr/bin:/packages/bin", *variables]}
+        write_image(image := Path(directory, "image.tar"), packed, config)
         for node in cluster.members.values():
             cluster.veil("image", "load", str(image), "--name", name, "--dir", node["directory"])
 

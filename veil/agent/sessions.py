@@ -37,6 +37,11 @@ class InstanceSessions:
         self._restart_requests = restart_requests
         self._wake = wake
 
+    def _may_write(self, key: ReplicaKey, container: str) -> bool:
+        """False once the container has ended for good, even if others of its Instance go on."""
+        is_over = any(one.name == container and one.is_over for one in self._assignments.containers.get(key, ()))
+        return self._assignments.goes_on(key) and not is_over
+
     async def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields what a container of the Instance wrote: see :meth:`Logs.read`.
 
@@ -44,7 +49,7 @@ class InstanceSessions:
         """
         datasets = await self._open(key, Permission.LOGS)
         name = self._logs.choose(key.text, options.container or _only_container(self._assignments.get(key)))
-        pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._assignments.goes_on(key))
+        pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._may_write(key, name))
         async with contextlib.aclosing(pieces):
             async for piece in pieces:
                 if self._datasets is not None:  # the site may withdraw its permission while the owner follows

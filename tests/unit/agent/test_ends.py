@@ -1,5 +1,6 @@
 """The agent remembers how each container has ended."""
 
+import asyncio
 from dataclasses import replace
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import pytest
 
 from tests.unit.agent.host import Host
 from veil.agent.status import OUT_OF_MEMORY
+from veil.types import LogOptions
 from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
 
 pytestmark = pytest.mark.looptime
@@ -66,3 +68,12 @@ async def test_the_end_of_a_termination_message_stays_with_its_run(host: Host, t
     host.machine.finish(host.id(), 1)
     await host.until(lambda: ends(host) == [(2, "Error")], 60)
     assert words() == [b""]
+
+
+async def test_following_a_log_ends_with_its_container_while_another_runs(host: Host) -> None:
+    host.want(host.instance(containers=[{"name": name, "image": "app:1"} for name in ("main", "side")], restartPolicy="Never"))
+    await host.until(lambda: len(host.running()) == 2, 30)
+    host.machine.finish(host.id(), 0)
+    async with asyncio.timeout(3600):
+        assert not [piece async for piece in host.agent.sessions.logs(host.key(), LogOptions(container="main", follow=True))]
+    assert len(host.running()) == 1
