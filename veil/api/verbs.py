@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from veil.api.kubernetes.task_labels import task_filter
 from veil.access.roles import RoleKey
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
@@ -28,6 +27,7 @@ from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
 from veil.api.kubernetes.metadata import changed_notes, merged
+from veil.api.kubernetes.task_labels import task_filter
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected

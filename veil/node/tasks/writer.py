@@ -14,7 +14,7 @@ from veil.node.tasks.runs import born
 from veil.node.tasks.scheduler import TaskScheduler
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import finalizers_of, of_programs
-from veil.objects.metadata.notes import Notes, notes_of, with_notes
+from veil.objects.metadata.notes import ObjectNotes, notes_of, with_notes
 from veil.rollout.instance import desired_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
 from veil.types import Obj, rfc3339
@@ -51,7 +51,7 @@ class TaskWriter:
         metadata = {name: value for name, value in metadata.items() if value != {}}
         return self._write(task | {"metadata": metadata, "spec": wanted.spec}, wanted.parts.notes)
 
-    async def annotate(self, live: Obj, notes: Notes, *, insists: bool = False) -> Obj:
+    async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         return self._write(live, notes) if is_task(live) else await self._writer.annotate(live, notes, insists=insists)
 
     async def defer(self, obj: Obj, cascade: str) -> Obj | None:
@@ -81,7 +81,7 @@ class TaskWriter:
         status = {POOL: {"name": pool, "namespaceUID": self._node.namespace_uid(parts.namespace)}}
         return {"apiVersion": API_VERSION, "kind": "Workload", "metadata": metadata, "status": status}
 
-    def _write(self, task: Obj, notes: Notes | None) -> Obj:
+    def _write(self, task: Obj, notes: ObjectNotes | None) -> Obj:
         if notes is not None:
             if notes.references and notes.references != notes_of(task).references:
                 remark("metadata.ownerReferences: no owner deletes a task of a pool, so it stays until you delete it")

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from tests.doubles.waiting import calls
-from veil.api import verbs
 from tests.doubles.api import FakeExecs
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.tasks.pool_world import USER, target, HOME, PoolWorld, eventually, pod_spec
+from tests.doubles.waiting import calls
+from tests.unit.node.tasks.pool_world import HOME, USER, PoolWorld, eventually, pod_spec, target
+from veil.api import verbs
 from veil.api.kinds import BARE_POD, CONFIGMAP, JOB, POD, TASKPOOL
 from veil.api.restarts import PodRestarts
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, ManifestInvalid
@@ -39,7 +39,7 @@ async def test_tasks_take_turns_in_a_slot_and_leave_nothing_behind(world: PoolWo
     assert (len(world.chain.applied), world.chain.deleted) == (1, [])
     assert [phase for _, phase in host.told if phase != "gone"] == ["Running"], "placement hears of no task"
     assert not any((host.machine.records, host.journal.hosted_tasks.all(), world.journal.task_objects.names()))
-    assert not (host.slots._present or host.desk._homes[HOME].told or world.tasks.links._links[host.peer].runs)
+    assert not any((host.slots._present, host.desk._homes[HOME].told, world.tasks.links._links[host.peer].runs))
     assert not any((host.directory / "logs").iterdir())
 
 
@@ -85,7 +85,9 @@ async def test_a_deleted_pod_of_a_job_is_a_failed_try_and_no_restart(world: Pool
     assert (world.pods(), world.get(JOB, "work")["status"]["failed"], world.starts) == ([], 1, 1)
 
 
-async def test_a_list_by_labels_makes_pods_only_of_the_tasks_that_have_them(world: PoolWorld, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_list_by_labels_makes_pods_only_of_the_tasks_that_have_them(
+    world: PoolWorld, monkeypatch: pytest.MonkeyPatch
+) -> None:
     await world.pool()
     await world.job("a", parallelism=3)
     await world.job("b", template={"metadata": {"labels": {"step": "b"}}, "spec": pod_spec()})
