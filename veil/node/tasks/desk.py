@@ -7,10 +7,10 @@ from itertools import islice
 
 from veil.errors import NodeUnavailable, VeilError
 from veil.mesh.ports import Handler
-from veil.node.instances.slots import Slots
+from veil.node.instances.slots import Admission, Slots
 from veil.types import PeerId, Random, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.peers.tasks import REPORTS_MAX, TaskReport, TasksAnswer, TasksQuestion
+from veil.wire.peers.tasks import REPORTS_MAX, TaskOrder, TaskReport, TasksAnswer, TasksQuestion
 from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
@@ -19,6 +19,9 @@ LOGS_MAX = 1000
 LOGS_MAX_BYTES = 256 << 20
 LOGS_KEPT_S = 86400.0
 """A node keeps the logs of so many finished tasks of one namespace, of this size together, for so long."""
+
+UNHEARD_MAX = 1000
+"""A home node starts nothing while it has not fetched so many reports, which this node cannot forget."""
 
 UNHEARD_KEPT_S = 7 * 86400.0
 """How long a node keeps the end of a task for a home node that is away. While it has the slot, the order could come again."""
@@ -64,7 +67,7 @@ class TaskDesk:
             home.news, home.told = dict.fromkeys(home.keys.values()), {}
             return encode(TasksAnswer(turn=turn, is_obeyed=False))
         self._forget({home.keys[ticket] for ticket in question.drop if ticket in home.keys})
-        said = {one.ticket: "accepted" if one.ticket in home.keys else self._slots.admit(peer, one) for one in question.start}
+        said = {one.ticket: self._admit(peer, one) for one in question.start}
         home.waits_for_room = "later" in said.values()
         for key in (home.keys[ticket] for ticket in question.expected if ticket in home.keys):
             if self._slots.report(key) != home.told.get(key):  # containers change without a new status
@@ -72,6 +75,12 @@ class TaskDesk:
         unknown = [*(one for one in question.expected if one not in home.keys), *(one for one in said if said[one] == "no slot")]
         accepted = tuple(one for one in said if said[one] == "accepted")
         return encode(TasksAnswer(turn=turn, is_obeyed=True, accepted=accepted, unknown=tuple(unknown), reports=self._take(home)))
+
+    def _admit(self, peer: PeerId, order: TaskOrder) -> Admission:
+        home = self._homes[peer]
+        if order.ticket in home.keys:
+            return "accepted"
+        return "later" if len(home.news) >= UNHEARD_MAX else self._slots.admit(peer, order)
 
     def _take(self, home: _Home) -> tuple[TaskReport, ...]:
         known = ((key, report) for key in home.news if (report := self._slots.report(key)) is not None)

@@ -1,4 +1,4 @@
-"""Composes a home node's side of task pools. Every part follows what the records have written, so a restart is no special case."""
+"""Composes a home node's side of task pools. Every part follows the records, also when they are restored."""
 
 from collections import Counter
 from collections.abc import Callable

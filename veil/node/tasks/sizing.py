@@ -69,10 +69,10 @@ class PoolSizing:
         if is_full and count < bounds.most and (not count or now_s - use.full_since_s >= GROW_AFTER_S):
             room = Shape.of(pool["spec"]).size
             wanted = count + math.ceil(round(sum(1 / _per_slot(room, size) for size in queue.waiting.values()), 6))
-        in_use: int = min(count, max(busy, default=-1) + 1)
-        return int(max(bounds.least, min(wanted, bounds.most), in_use))
+        in_use = min(count, max(busy, default=-1) + 1)
+        return max(bounds.least, min(wanted, bounds.most), in_use)
 
 
 def _per_slot(room: Figures, size: Figures) -> int:
-    fitting = (getattr(room, name) // getattr(size, name) for name in RESOURCES if getattr(size, name))
+    fitting: list[int] = [getattr(room, name) // getattr(size, name) for name in RESOURCES if getattr(size, name)]
     return max(1, min([TASKS_PER_SLOT_MAX, *fitting]))

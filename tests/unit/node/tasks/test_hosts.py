@@ -80,6 +80,20 @@ async def test_another_member_neither_starts_nor_sees_nor_drops_a_task(world: Po
     await eventually(lambda: not host.machine.records)
 
 
+async def test_unfetched_ends_are_limited(world: PoolWorld, host: SlotHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(desk, "UNHEARD_MAX", 2)
+    monkeypatch.setattr(desk, "UNHEARD_KEPT_S", 0)
+    for number in range(3):
+        turn = decode(await host.desk.serve(HOME, encode(TasksQuestion())), TasksAnswer).turn
+        await host.desk.serve(HOME, encode(TasksQuestion(turn=turn, start=(order(host, number, pod_spec()),))))
+        await asyncio.sleep(1)
+    await host.desk.tend()
+    assert len(host.slots.records) == 2
+    host.end_slots()
+    await host.desk.tend()
+    assert not host.slots.records
+
+
 async def test_a_slot_keeps_its_room_until_its_tasks_are_gone(world: PoolWorld, host: SlotHost) -> None:
     await world.pod("a", "stubborn", terminationGracePeriodSeconds=5)
     await world.until("Running")

@@ -125,10 +125,12 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         WAIT,
     ),
     "NoSlot": (
+        Cause.IN_PROGRESS,
         "Its TaskPool is gone, or its slots cannot run it.",
         "Apply a pool of that name that can run it, or delete the task and create it again.",
     ),
     "SlotLost": (
+        Cause.NODE_LOST,
         "Its slot ended while it ran: the pool was changed or deleted, or the node was drained.",
         "Check what it has done so far, and create it again.",
     ),
