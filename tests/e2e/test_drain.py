@@ -12,6 +12,15 @@ from tests.e2e.cluster.machine import Watched
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 SPREAD = "  placement:\n    policy: Spread"
+SINGLE = """
+apiVersion: v1
+kind: Pod
+metadata: {name: single}
+spec:
+  restartPolicy: Never
+  terminationGracePeriodSeconds: 1
+  containers: [{name: main, image: "busybox:1.36", command: [sleep, "3000"]}]
+"""
 
 
 def test_a_drained_node_hands_its_replicas_over(cluster: Cluster, manifest: Callable[..., Path]) -> None:
@@ -38,3 +47,16 @@ def test_a_drained_node_hands_its_replicas_over(cluster: Cluster, manifest: Call
     eventually(lambda: cluster.get("node", "node-2")["status"]["phase"] == "Active", what="node-2 takes replicas again")
     cluster.veil("delete", "workload", "moved")
     eventually(lambda: not any(cluster.all_containers().values()), timeout_s=60, what="no container left")
+
+
+def test_an_evicted_pod_with_one_try_fails_and_runs_nowhere_else(cluster: Cluster, tmp_path: Path) -> None:
+    (file := tmp_path / "pod.yaml").write_text(SINGLE)
+    cluster.veil("apply", "-f", str(file))
+    eventually(lambda: cluster.get("pod", "single")["status"]["phase"] == "Running", timeout_s=90, what="its start")
+    (instance,) = [one for one in cluster.get("instances") if one["spec"]["workload"] == "single"]
+    there = cluster.members[instance["status"]["node"]]["directory"]
+    cluster.veil("node", "evict", f"default/{instance['metadata']['name']}", "--dir", there)
+    eventually(lambda: "ended" in cluster.get("workload", "single")["status"], timeout_s=90, what="the record of its end")
+    assert cluster.get("pod", "single")["status"]["phase"] == "Failed"
+    eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
+    cluster.veil("delete", "-f", str(file))

@@ -7,6 +7,7 @@ import struct
 import threading
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -34,6 +35,16 @@ spec:
           command: [/bin/sleep, "100000"]
           ports: [{containerPort: 9}]
           resources: {requests: {cpu: 10m, memory: 8Mi}}
+"""
+
+ROUTE = """
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: store}
+spec:
+  parentRefs: [{name: public}]
+  hostnames: [store.example.org]
+  rules: [{backendRefs: [{name: front, port: 80}]}]
 """
 
 CLOSED = """\
@@ -138,6 +149,18 @@ def test_a_web_page_and_its_database_meet_on_nodes_of_different_organisations(ex
     assert {page.split()[-1] for page in pages} - {where["counter"]}, "one page at least is on another node than its database"
     assert overheard.frames > 12, "this proves nothing"
     assert not [word for word in (b"Visit ", b"served by", b"INCR\r\n") if word in overheard.data]
+
+
+def test_an_http_route_leads_to_its_service(examples: Cluster, tmp_path: Path) -> None:
+    def page() -> str:
+        with suppress(OSError):
+            return ask(Path(examples.members["node-1"]["directory"]), "store.example.org")
+        return ""
+
+    (file := tmp_path / "route.yaml").write_text(ROUTE)
+    examples.veil("apply", "-f", str(file))
+    assert eventually(page, timeout_s=90, what="the route's page") == "stored"
+    examples.veil("delete", "-f", str(file))
 
 
 def ask(node: Path, host: str) -> str:
