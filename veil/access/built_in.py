@@ -30,11 +30,12 @@ _APPLIED = {
     "networking.k8s.io": "ingresses networkpolicies",
     "policy": "poddisruptionbudgets",
     GROUP: "configmaps cronjobs gitsources horizontalpodautoscalers ingresses networkpolicies persistentvolumeclaims "
-    "persistentvolumeclaims/copies services workloads workloads/scale",
+    "persistentvolumeclaims/copies services taskpools workloads workloads/scale",
 }
 _SHOWN = {
     "": "endpoints events namespaces pods/log",
     "apps": "controllerrevisions replicasets",
+    "coordination.k8s.io": "leases",
     "discovery.k8s.io": "endpointslices",
     "metrics.k8s.io": "pods",
     GROUP: "instances instances/log namespaces workloads/rounds",

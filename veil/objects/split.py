@@ -29,6 +29,7 @@ from veil.manifest.values.container_resources import (
     written_in,
 )
 from veil.manifest.values.quantity import parse_bytes
+from veil.objects.metadata.notes import ObjectNotes
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
@@ -72,6 +73,8 @@ class ObjectParts:
     """What is to be sealed besides, when confidential: the template without its figures. For HOMES_KINDS it is the whole spec."""
     record: Obj | None = None
     """What was applied from a GitSource, to be sealed as its spec is. None as long as nothing was."""
+    notes: ObjectNotes | None = None
+    """New annotations, finalizers and owner references. None keeps those that the object has."""
 
     @property
     def datasets(self) -> tuple[str, ...]:
@@ -102,7 +105,7 @@ def split(obj: Obj) -> ObjectParts:
         rules = PlacementRules(organisations=organisations.as_bytes(spec.get(organisations.FIELD, ())))
         body = Body(spec=rest) if rest else None
         return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body, rules=rules)
-    template, resources = _without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
+    template, resources = without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
         public["strategy"] = spec["strategy"]
@@ -128,8 +131,8 @@ def split(obj: Obj) -> ObjectParts:
     )
 
 
-def _without_figures(template: Obj, *, was_reserved_only: bool) -> tuple[Obj, Resources]:
-    """Requests that only repeat what a node showed as reserved are not sealed as their author's."""
+def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[Obj, Resources]:
+    """Returns a copy of the template and its figures apart. Requests that only repeat what was reserved are not the author's."""
     written = written_in(template)
     figures = {one["name"]: _figures(written[one["name"]]) for one in lasting(template)}
     if was_reserved_only and written == reserved_in(template):

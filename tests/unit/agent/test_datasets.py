@@ -11,6 +11,7 @@ import pytest
 from tests.doubles.runtime import Behaviour
 from veil.agent.agent import RESYNC_S
 from veil.agent.dataset_guard import DatasetGuard
+from veil.agent.logs.kept import KeptLog
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import DATASET_GRACE_MAX_S
 from veil.datasets.admission import DatasetAdmission, WorkloadFacts
@@ -388,6 +389,17 @@ async def test_logs_stay_closed_while_the_node_does_not_know_the_template(hospit
     await hospital.restart()
     with pytest.raises(Forbidden):
         await hospital.logs()
+
+
+async def test_the_kept_log_of_a_finished_task_stays_under_its_dataset_s_rules(hospital: Hospital, host: Any) -> None:
+    await hospital.run()
+    host.agent.kept_logs.keep(host.key(), KeptLog(("main",), ("heart",)))
+    host.want()
+    await host.until(lambda: not host.agent.statuses(), 60)
+    with pytest.raises(Forbidden):
+        await hospital.logs()
+    await hospital.rules(allow=["logs"])
+    assert await hospital.logs() == []
 
 
 async def test_a_pod_never_gets_an_empty_folder_for_a_dataset(hospital: Hospital) -> None:

@@ -20,8 +20,10 @@ from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
+from veil.manifest.task_pools import is_pool
 from veil.objects import revisions
 from veil.objects.claims import views as claims
+from veil.objects.metadata.notes import for_clients
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
 from veil.rollout.work import ALL_SUCCEEDED
@@ -34,6 +36,10 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 
     The stored object is not changed. Credentials are for controllers only.
     """
+    return for_clients(_served(caller, kind, obj, store))
+
+
+def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
@@ -45,6 +51,8 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind is BARE_POD and (record := ended(obj)) is not None and desired_of(obj).is_over:
         phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
         return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
+    if kind is BARE_POD and obj["metadata"].get("deletionTimestamp") and not desired_of(obj).replicas:
+        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed", "veilStatus": "Terminating"}}
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:
@@ -119,7 +127,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 def is_shown(kind: Kind, obj: Obj) -> bool:
     """True if a stored object is one of ``kind``: several kinds share the Workloads out."""
     if kind is POD:
-        return not is_deleted(obj)
+        return not is_deleted(obj) and not is_pool(obj)
     if kind.resource == REPLICASETS:
         return deployments.holds(obj["spec"]["workload"])
     if kind.resource == CONTROLLERREVISIONS:
