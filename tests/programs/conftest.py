@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.programs.desk import Desk
 
 _NUMBERS = count(1)
@@ -38,4 +38,17 @@ def desk(cluster: Cluster, tmp_path: Path) -> Iterator[Desk]:
     made = Desk(cluster, tmp_path, f"program-{next(_NUMBERS)}")
     yield made
     print(made.run("kubectl", "get", "pods,jobs"))
+    made.run("kubectl", "delete", "taskpools", "--all")
     made.run("kubectl", "delete", "workloads", "--all")
+
+
+@pytest.fixture(params=["placed", "pooled"])
+def with_and_without_pool(request: pytest.FixtureRequest, cluster: Cluster, desk: Desk) -> Iterator[None]:
+    """With the manual's pool, the chain never hears of a task."""
+    if is_pooled := request.param == "pooled":
+        pool = (ROOT / "manifests/pipeline/pool.yaml").read_text()
+        (file := desk.home / "slots.yaml").write_text(pool.replace("/srv/pipelines", str(cluster.directory.with_name("shared"))))
+        cluster.veil("apply", "-f", str(file), "-n", desk.namespace)
+    yield
+    written = [data for log in cluster.logs() if desk.namespace.encode() in (data := bytes.fromhex(log["data"][2:]))]
+    assert any(request.module.TASK_NAME in data for data in written) != is_pooled

@@ -9,7 +9,9 @@ from tests.e2e.cluster.dev_cluster import Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
+
+TASK_NAME = b"second-"
 
 SIDECAR_IMAGE = "alpine:3.24.4"
 """The provider reads a value by running a shell in a container of this image."""

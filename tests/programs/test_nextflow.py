@@ -8,7 +8,9 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
+
+TASK_NAME = b"nf-"
 
 OPENED = ("java.lang", "java.io", "java.nio", "java.net", "java.util", "java.nio.file.spi", "sun.nio.fs", "sun.nio.ch")
 OPENED_FOR_HTTP = ("sun.net.www.protocol.http", "sun.net.www.protocol.https")

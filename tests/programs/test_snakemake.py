@@ -9,7 +9,9 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster, eventually
 from tests.programs import images
 from tests.programs.desk import Desk
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
+
+TASK_NAME = b"snakejob-"
 
 PACKAGES = images.PROGRAMS / "snakemake"
 IN_JOBS = ("AWS_ENDPOINT_URL=http://minio:9000", "PIP_NO_INDEX=1", "PIP_NO_DEPS=1", "PIP_FIND_LINKS=/packages/wheels")

@@ -23,8 +23,8 @@ DEFAULT_NAMESPACE = "default"
 def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, namespace: str, directory: Path | None) -> None:
     """Stop INSTANCE (or NAMESPACE/INSTANCE) on its node, and wait until it is gone.
 
-    Another node starts the replica. This node accepts no replica of that workload for an hour. The command also works on a
-    deleted instance in its grace period. Run it with the node's own kubeconfig or --dir.
+    Another node starts the replica, unless it must not run twice. This node accepts no replica of that workload for an hour.
+    The command also works on a deleted instance in its grace period. Run it with the node's own kubeconfig or --dir.
     """
     from veil.client.kinds import INSTANCES
     from veil.client.requests import subresource
