@@ -118,7 +118,8 @@ class Verbs:
         listed = self._store.list(kind.stored, target.namespace or None)
         found = [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
         if kind == POD:
-            shown = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in listed}
+            running = (obj for obj in listed if not pod_names.is_left(self._store, obj))
+            shown = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in running}
             found += self._pods_without_instance(caller, target.namespace, shown, query)
             found.sort(key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"]))  # pages go by the served name
         return found
@@ -151,7 +152,8 @@ class Verbs:
         of_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
 
         def matches(obj: Obj) -> bool:
-            return of_stored(obj) and caller.visible(obj) and is_shown(target.kind, obj)
+            is_meant = of_stored(obj) and caller.visible(obj) and is_shown(target.kind, obj)
+            return is_meant and not (target.kind is POD and pod_names.is_left(self._store, obj))
 
         if not fields and not (labels and target.kind.view):
             return matches

@@ -5,7 +5,9 @@ from dataclasses import replace
 from datetime import datetime
 
 from veil.manifest.ending import RECORD, ended, is_to_end
+from veil.manifest.kubernetes.pods import is_bare
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
+from veil.rollout.pod_identity import SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 from veil.types import Obj
@@ -134,6 +136,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
             "namespace": metadata["namespace"],
             "labels": {**metadata.get("labels", {}), **instance_labels(name, generation, replica)},
             "ownerReferences": [owner],
+            **({"annotations": {SINGLE_POD: owner["uid"]}} if is_bare(workload.get("spec", {})) else {}),
             **({"finalizers": [STOPPED]} if _one_after_the_other(workload.get("spec", {})) else {}),
         },
         "spec": {"workload": name, "generation": generation, "replica": replica},

@@ -18,6 +18,9 @@ ENDING_SINCE = "veil.dev/ending-since"
 DELETED = "veil.dev/pod-deleted"
 """This annotation says when a client deleted the finished pod."""
 
+SINGLE_POD = "veil.dev/single-pod"
+"""This annotation has the uid of the Pod without an owner that an Instance runs."""
+
 RUNS_SINCE = "veil.dev/runs-since"
 """This annotation says where and since when the present pod runs."""
 

@@ -4,6 +4,7 @@ Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its
 """
 
 from veil.manifest.kubernetes.pods import is_bare
+from veil.rollout.pod_identity import SINGLE_POD
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 
@@ -17,7 +18,15 @@ def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
         if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
             return None
     mine = store.grouped("Instance", _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
-    return max(mine, key=lambda one: int(one["spec"]["generation"]), default=None)
+    return max((one for one in mine if not is_left(store, one)), key=lambda one: int(one["spec"]["generation"]), default=None)
+
+
+def is_left(store: ObjectStore, instance: Obj) -> bool:
+    """True while the containers of a deleted single Pod stop. They are no pod any more, and not the next Pod of that name."""
+    if (uid := (instance["metadata"].get("annotations") or {}).get(SINGLE_POD)) is None:
+        return False
+    pod = store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
+    return pod is None or pod["metadata"].get("uid", "") != uid
 
 
 def _replica_of(instance: Obj) -> tuple[object, ...]:

@@ -12,6 +12,7 @@ from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, NotFound
 from veil.manifest.kubernetes.bare_pods import workload_of
+from veil.rollout.instance import new_instance
 
 WEB: dict[str, Any] = {
     "apiVersion": "v1",
@@ -134,3 +135,15 @@ async def test_deleting_it_deletes_the_workload(served: FakeNode) -> None:
             await client.get(WORKLOADS, "web", "default")
         with pytest.raises(NotFound):
             await client.get(PODS, "web", "default")
+
+
+async def test_a_deleted_one_is_not_listed_and_lends_its_status_to_no_namesake(served: FakeNode) -> None:
+    async with served.client() as client:
+        await client.create(PODS, WEB, "default")
+        first = served.store.get("Workload", "default", "web")
+        served.store.put(new_instance(first, 1, 0) | {"status": {"phase": "Succeeded"}})
+        served.store.delete("Workload", "default", "web")
+        assert not (await client.list(PODS, "default"))["items"]
+        served.store.put(first | {"metadata": first["metadata"] | {"uid": "another"}})
+        shown = [await client.get(PODS, "web", "default"), *(await client.list(PODS, "default"))["items"]]
+        assert [(one["metadata"]["name"], one["status"]["phase"]) for one in shown] == [("web", "Pending")] * 2
