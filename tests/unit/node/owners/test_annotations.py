@@ -122,6 +122,7 @@ async def test_what_an_older_cluster_kept_on_one_node_stays_and_deletes_nothing(
         assert [one.metadata(made)["annotations"] for one in homes.all[:2]] == [{"old": "1", "new": "2"}] * 2
 
 
+@pytest.mark.long
 async def test_a_new_home_node_gets_them(homes: Homes) -> None:
     made = await homes.first.create(deployment("a"), annotations={"a": "1"})
     space = await homes.first.patch(namespace("default"), annotations={"a": "1"})
@@ -140,6 +141,7 @@ async def test_a_new_home_node_gets_them(homes: Homes) -> None:
     assert [homes.outsider.metadata(one)["annotations"]["a"] for one in (made, space)] == ["1", "1"]
 
 
+@pytest.mark.long
 async def test_a_namespace_that_is_made_again_shares_them(homes: Homes) -> None:
     space = namespace("again") | {"spec": {"homePeers": [homes.second.peer]}}
     for life in "12":
@@ -149,6 +151,7 @@ async def test_a_namespace_that_is_made_again_shares_them(homes: Homes) -> None:
         await homes.first.delete(space)
 
 
+@pytest.mark.long
 async def test_annotations_without_room_stay_on_one_node(homes: Homes) -> None:
     large = {"a": "x" * SEALED_BODY_MAX_BYTES}
     with remarks_heard() as heard:
@@ -159,6 +162,7 @@ async def test_annotations_without_room_stay_on_one_node(homes: Homes) -> None:
         await homes.first.patch(made, finalizers=[HOLD])
 
 
+@pytest.mark.long
 async def test_annotations_give_way_in_a_full_envelope(homes: Homes) -> None:
     made = await homes.first.create(deployment("a"), annotations={"a": "1"})
     with remarks_heard() as heard:

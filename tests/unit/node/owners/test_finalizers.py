@@ -51,6 +51,7 @@ async def test_a_deployment_runs_on_and_a_single_pod_stops(homes: Homes) -> None
         assert [desired_of(one.stored(obj)).replicas for one in homes.all] == [replicas] * 3
 
 
+@pytest.mark.long
 async def test_a_claim_can_be_taken_back_and_then_waits_for_its_programs_too(homes: Homes) -> None:
     client, home = homes.first, homes.first.home
     owner = await client.create(config("owner"))
@@ -74,6 +75,7 @@ async def test_a_claim_can_be_taken_back_and_then_waits_for_its_programs_too(hom
     assert await home.start("web") == mounts
 
 
+@pytest.mark.long
 async def test_a_gitsource_removes_its_objects_after_the_others_are_done(homes: Homes) -> None:
     spec = {"url": "https://example.org/a.git", "ref": {"branch": "main"}, "deletionPolicy": "Delete"}
     made = await homes.first.create({"kind": "GitSource", "metadata": {"name": "a"}, "spec": spec}, finalizers=[HOLD])
@@ -86,6 +88,7 @@ async def test_a_gitsource_removes_its_objects_after_the_others_are_done(homes: 
     assert not homes.first.stored(made)
 
 
+@pytest.mark.long
 async def test_only_an_empty_namespace_begins_to_wait(homes: Homes) -> None:
     space, inside = await homes.first.patch(namespace("default"), finalizers=[HOLD]), await homes.first.create(config("a"))
     with pytest.raises(Refused):
