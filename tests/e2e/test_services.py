@@ -7,6 +7,7 @@ import struct
 import threading
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -34,6 +35,16 @@ spec:
           command: [/bin/sleep, "100000"]
           ports: [{containerPort: 9}]
           resources: {requests: {cpu: 10m, memory: 8Mi}}
+"""
+
+ROUTE = """
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: store}
+spec:
+  parentRefs: [{name: public}]
+  hostnames: [store.example.org]
+  rules: [{backendRefs: [{name: front, port: 80}]}]
 """
 
 CLOSED = """\
@@ -72,6 +83,8 @@ spec:
 """
 """Every rank waits for the name of rank 0 before it runs, also rank 0 itself."""
 
+ASK_AT = "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 {0} {1} | tail -1"
+
 ASK = (
     "address=$(nslookup -type=a {0}.default.veil.internal | grep -A1 Name: | tail -1 | cut -d' ' -f2); "
     "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 $address {1} | tail -1"
@@ -98,7 +111,7 @@ def examples(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     eventually(lambda: not (home / "proxy.pid").exists(), what="haproxy ends with its last site")
 
 
-def test_a_program_is_found_by_name_from_every_node(examples: Cluster, tmp_path: Path) -> None:
+def test_a_program_is_found_by_name_and_by_address_from_every_node(examples: Cluster, tmp_path: Path) -> None:
     def ready() -> dict[str, str]:
         """The node of each, once all are ready: one store, and a reader on each node."""
         found = {one["metadata"]["name"]: one.get("status", {}) for one in examples.get("instances")}
@@ -107,11 +120,13 @@ def test_a_program_is_found_by_name_from_every_node(examples: Cluster, tmp_path:
 
     readers = [name for name in eventually(ready, timeout_s=120, what="a store and three readers") if name.startswith("reader")]
 
-    def said(name: str, port: int) -> set[str]:
-        return {examples.veil("exec", one, "--", "/bin/sh", "-c", ASK.format(name, port)).stdout.strip() for one in readers}
+    def said(name: str, port: int, script: str = ASK) -> set[str]:
+        return {examples.veil("exec", one, "--", "/bin/sh", "-c", script.format(name, port)).stdout.strip() for one in readers}
 
     eventually(lambda: said("store", 8080) == {"stored"}, what="every reader reaches the store")
     eventually(lambda: said("front", 80) == {"stored"}, what="every reader reaches it by its Service")
+    (address,) = [one["status"]["podIP"] for one in examples.get("pods") if one["metadata"]["name"].startswith("store-")]
+    eventually(lambda: said(address, 8080, ASK_AT) == {"stored"}, what="every reader reaches it by its address")
     (tmp_path / "policy.yaml").write_text(CLOSED)
     policy = ["-f", str(tmp_path / "policy.yaml")]
     examples.veil("apply", *policy)
@@ -138,6 +153,18 @@ def test_a_web_page_and_its_database_meet_on_nodes_of_different_organisations(ex
     assert {page.split()[-1] for page in pages} - {where["counter"]}, "one page at least is on another node than its database"
     assert overheard.frames > 12, "this proves nothing"
     assert not [word for word in (b"Visit ", b"served by", b"INCR\r\n") if word in overheard.data]
+
+
+def test_an_http_route_leads_to_its_service(examples: Cluster, tmp_path: Path) -> None:
+    def page() -> str:
+        with suppress(OSError):
+            return ask(Path(examples.members["node-1"]["directory"]), "store.example.org")
+        return ""
+
+    (file := tmp_path / "route.yaml").write_text(ROUTE)
+    examples.veil("apply", "-f", str(file))
+    assert eventually(page, timeout_s=90, what="the route's page") == "stored"
+    examples.veil("delete", "-f", str(file))
 
 
 def ask(node: Path, host: str) -> str:

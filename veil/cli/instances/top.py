@@ -85,9 +85,10 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
 def _without_figures(client: "BlockingClient", where: str, selector: str, found: list[dict[str, Any]]) -> list[str]:
     """Returns the names of the instances that run and are not among those ``found``."""
     from veil.client.kinds import INSTANCES
+    from veil.manifest.task_pools import is_pool
 
     measured = {(one["namespace"], one["name"]) for one in found}
-    listed = client.list(INSTANCES, where, labels=selector)["items"]
+    listed = [one for one in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(one)]
     running = [one["metadata"] for one in listed if (one.get("status") or {}).get("phase") == "Running"]
     return sorted(one["name"] for one in running if (one["namespace"], one["name"]) not in measured)
 
