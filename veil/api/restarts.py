@@ -13,7 +13,7 @@ from veil.api.kubernetes.pods import has_ended
 from veil.api.ports import ExecSource
 from veil.errors import Conflict, VeilError
 from veil.manifest.ending import is_to_end
-from veil.manifest.task_pools import is_task
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore

@@ -17,12 +17,12 @@ from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.pod_placement import reads_back_as
 from veil.manifest.kubernetes.same_resources import with_stored_resources
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
 from veil.manifest.network import ingresses
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
 from veil.manifest.schemas import Schema, schema
-from veil.manifest.task_pools import is_pool
 from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate

@@ -10,8 +10,8 @@ from typing import Any
 
 from veil.manifest.ending import ends
 from veil.manifest.job_policies import Rule, rules_of
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.sidecars import lasting
-from veil.manifest.task_pools import POOL
 from veil.wire.needs import Feature
 
 EXIT_RULES_MAX = 19

@@ -12,7 +12,7 @@ from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
 from veil.loops import Backoff, cleanup_timeout
-from veil.manifest.task_pools import is_task
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.replicas import Coordinates, object_of
 from veil.types import Address, Obj
 

@@ -8,8 +8,8 @@ loops that a :class:`Duty` names; every other loop says itself what wakes it (:c
 from collections.abc import Callable, Iterator, Sequence
 
 from veil.manifest.ending import is_to_end
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.steering import has_data
-from veil.manifest.task_pools import is_task
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import Periodic
 from veil.node.parts.circles import Duty

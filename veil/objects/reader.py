@@ -19,9 +19,9 @@ from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, V
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.identity import peer_id_text
 from veil.manifest.claims import require_readable
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.task_pools import is_task
 from veil.mesh.ports import Member, Mesh
 from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch

@@ -30,6 +30,7 @@ from veil.wire.peers.roles import RolesQuestion
 from veil.wire.peers.round_notes import RoundsQuestion
 from veil.wire.peers.services import ServicesQuestion
 from veil.wire.peers.sources import SourcesQuestion
+from veil.wire.peers.tasks import TasksQuestion
 from veil.wire.peers.use import UseQuestion
 from veil.wire.peers.views import ViewQuestion
 from veil.wire.peers.words import WordsQuestion
@@ -104,6 +105,8 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "use/1": [UseQuestion(objects=(HELLO,))],
         "use/2": [UseQuestion(objects=(HELLO,))],
         "containers/1": [ContainersQuestion(replicas=((HELLO, 1, 0),))],
+        "task-news/1": [TasksQuestion()],
+        "tasks/1": [TasksQuestion()],
         "words/1": [WordsQuestion(objects=(HELLO,))],
         "view/1": [ViewQuestion(namespace=SPACE)],
     }

@@ -236,6 +236,19 @@
         tolerations: []
         affinity: {}
         containers: [{name: main, image: "busybox:1", env: [], resources: {limits: {memory: 64M}, requests: {}}}]
+- apiVersion: veil.dev/v1alpha1
+  kind: TaskPool
+  metadata: {name: pool, labels: {team: a}}
+  spec:
+    selector: app in (a, b)
+    minSlots: 1
+    maxSlots: 4
+    idleSeconds: 60
+    slot: {cpu: "2", memory: 4Gi}
+    image: "busybox:1"
+    runtimeClassName: gvisor
+    placement: {policy: Spread, nodeSelector: {site: a}}
+    volumes: [{name: work, persistentVolumeClaim: {claimName: work}}]
 - apiVersion: v1
   kind: ServiceAccount
   metadata: {name: web}

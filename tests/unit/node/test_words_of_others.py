@@ -91,6 +91,8 @@ FREE = {
     "ExecOutput.error": COMPARED,
     "ExecOutput.hint": PEOPLE,
     "ExecOutput.message": PEOPLE,
+    "HostedTask.containers": COMPARED,
+    "HostedTask.datasets": COMPARED,
     "InstanceStatus.message": PEOPLE,
     "InstanceStatus.reason": PEOPLE,
     "LogOpen.container": COMPARED,

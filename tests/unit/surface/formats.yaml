@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 11, since: "0.8.0" }
+  - { name: journal.db, version: 12, since: "0.8.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
@@ -155,6 +155,7 @@ messages:
     veil/agreed-hellos.1: "0.7.0"
     veil/step-record.1: "0.7.0"
   journal and transcripts:
+    veil/hosted-task.1: "0.8.0"
     veil/leaf.2: "219cd81"
     veil/bound.2: "219cd81"
     veil/countersigned.1: "19558f8"
@@ -292,6 +293,10 @@ messages:
     veil/words-question.1: "d63b80b"
     veil/replica-words.1: "d63b80b"
     veil/words-answer.1: "d63b80b"
+    veil/task-order.1: "0.8.0"
+    veil/task-report.1: "0.8.0"
+    veil/tasks-question.1: "0.8.0"
+    veil/tasks-answer.1: "0.8.0"
     veil/containers-question.1: "0.8.0"
     veil/containers-answer.1: "0.8.0"
     veil/container-report.1: "0.8.0"

@@ -26,6 +26,7 @@ from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Res
 from veil.client.kubeconfig import write
 from veil.identity import Identity
 from veil.manifest.ending import WorkOutcome
+from veil.manifest.kubernetes import task_pools
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
@@ -99,6 +100,8 @@ async def _served(directory: Path) -> Entries:
         route = {"parentRefs": [{"name": "veil"}], "rules": [{"backendRefs": [{"name": "a", "port": 80}]}]}
         named = a_gitsource()["metadata"] | {"name": "route"}
         node.store.put({**a_gitsource(), "kind": "Ingress", "metadata": named, "spec": {"route": route}})
+        pool = {**a_gitsource(), "metadata": named | {"name": "tasks"}, "spec": {"slot": {"cpu": "1", "memory": "1Gi"}}}
+        node.store.put(task_pools.workload_of(pool))
         await _audited(node, world)
         await _previewed(node, directory)
         write(directory / "config", {"test": unix_config(node.socket)}, "test")

@@ -1,7 +1,7 @@
 """Programs look for one task among thousands by its labels. These are judged without making a Pod of each."""
 
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import given_labels
-from veil.manifest.task_pools import is_task
 from veil.manifest.values.selectors import Match, by_labels
 from veil.store.objects import ObjectStore
 from veil.types import Obj

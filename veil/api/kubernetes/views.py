@@ -20,7 +20,7 @@ from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
-from veil.manifest.task_pools import is_pool
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients

@@ -17,7 +17,7 @@ from veil.api.verbs import patched
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
-from veil.manifest.task_pools import is_pool
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.types import Obj
 
 

@@ -85,7 +85,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
 def _without_figures(client: "BlockingClient", where: str, selector: str, found: list[dict[str, Any]]) -> list[str]:
     """Returns the names of the instances that run and are not among those ``found``."""
     from veil.client.kinds import INSTANCES
-    from veil.manifest.task_pools import is_pool
+    from veil.manifest.kubernetes.task_pools import is_pool
 
     measured = {(one["namespace"], one["name"]) for one in found}
     listed = [one for one in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(one)]

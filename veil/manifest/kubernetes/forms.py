@@ -9,11 +9,21 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from veil.manifest import autoscalers, schemas, task_pools
+from veil.manifest import autoscalers, schemas
 from veil.manifest.fates.fields import Fate, Treatment
 from veil.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_metadata, unhonoured, without_usual
 from veil.manifest.fates.messages import table
-from veil.manifest.kubernetes import autoscaling, bare_pods, cronjobs, daemonsets, deployments, jobs, statefulsets, volume_claims
+from veil.manifest.kubernetes import (
+    autoscaling,
+    bare_pods,
+    cronjobs,
+    daemonsets,
+    deployments,
+    jobs,
+    statefulsets,
+    task_pools,
+    volume_claims,
+)
 from veil.manifest.kubernetes.pods import is_as_it_is
 from veil.manifest.network import http_routes, ingresses
 from veil.manifest.network.network_policies import types_of

@@ -13,10 +13,10 @@ from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import NUMBER, described
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.manifest.kubernetes.volume_claims import FIELDS, LOCAL, asked_of, is_for_one_pod, unmet
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
-from veil.manifest.task_pools import is_pool
 from veil.manifest.values.located import Path
 from veil.types import Obj
 from veil.wire.scalars import LABELS_MAX

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from typing import Any
 
 from veil.errors import LimitExceeded
-from veil.manifest import autoscalers, own_names, task_pools
+from veil.manifest import autoscalers, own_names
 from veil.manifest.ending import ends
 from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
-from veil.manifest.kubernetes import cronjobs
+from veil.manifest.kubernetes import cronjobs, task_pools
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import exposure, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions

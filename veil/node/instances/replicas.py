@@ -14,9 +14,9 @@ from veil.agent.plan.builds import by_digest
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
-from veil.manifest.task_pools import is_task
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, kept_out
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.ranking import shard_of

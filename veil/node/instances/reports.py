@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from veil.identity import parse_peer_id, peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.task_pools import is_task
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of, placed_instances

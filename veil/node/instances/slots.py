@@ -20,8 +20,8 @@ from veil.agent.plan.runtime_classes import RuntimeClasses
 from veil.agent.status import invalid_template, object_missing, same, terminating, waiting_for_claim, waiting_for_coordinator
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.manifest.datasets import datasets_of
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.runtime_class import selecting
-from veil.manifest.task_pools import POOL
 from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded
 from veil.store.journal.tasks import HostedTasks
 from veil.types import Clock, ObjectId, PeerId, ReplicaKey
@@ -181,7 +181,7 @@ class Slots:
         if key not in self._present and key not in self.records:
             self.node.on_status(key, status)
         elif status.phase == "Terminating":
-            self.stop(key, "its node has stopped it, and a task does not begin anew")
+            self.stop(key, "its node has stopped it, and a task does not restart")
         elif key in self._active and key in self._present:
             _, words = self._agent.words().get(key, ("", status.message))
             status = structs.replace(status, message=words[:REASON_MAX_CHARS])

@@ -8,11 +8,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.network.network_policies import PolicyTable
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, NameTable, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
-from veil.manifest.task_pools import is_task
 from veil.node.instances.replicas import object_of
 from veil.node.instances.reports import InstanceReports
 from veil.store.ahead import Key

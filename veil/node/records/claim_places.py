@@ -7,6 +7,7 @@ claims are, so two that have one at the same time cannot begin on different node
 from collections.abc import Callable, Iterable, Iterator
 
 from veil.manifest.claims import as_own, claims_of, is_terminating, own_volumes, place_of_claim
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import (
     BY_CLAIMS,
@@ -21,7 +22,6 @@ from veil.manifest.steering import (
     restoring_of,
     same_places,
 )
-from veil.manifest.task_pools import is_task
 from veil.node.records.batch import look_at
 from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
 from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of

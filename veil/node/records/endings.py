@@ -9,7 +9,7 @@ It also deletes a trial that is left over, because the node that asked the quest
 from collections.abc import Awaitable, Callable
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
-from veil.manifest.task_pools import is_task
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.replicas import instances_of, object_of
 from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted

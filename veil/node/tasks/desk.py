@@ -141,6 +141,6 @@ class TaskDesk:
                 elif is_due:
                     self._slots.remove_log(key)
             elif not self._node.is_home(PeerId(record.home), key):
-                self._slots.stop(key, "the node that it was created on is no home node any more")
+                self._slots.stop(key, "the node that it was created on has left the namespace's homePeers")
         self._forget(over)
         self._node.table.wipe()

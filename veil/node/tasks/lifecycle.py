@@ -2,7 +2,7 @@
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.task_pools import POOL
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.node.tasks.records import TaskRecords, task_of
 from veil.node.tasks.runs import failed, new_run
 from veil.objects.metadata.finalizers import finalizers_of, of_programs

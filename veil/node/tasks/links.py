@@ -11,7 +11,7 @@ from itertools import chain, islice
 from veil.agent.status import INVALID_TEMPLATE
 from veil.errors import LimitExceeded, VeilError
 from veil.identity import parse_peer_id
-from veil.manifest.task_pools import POOL
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.mesh.ports import Handler
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.records import TaskRecords, name_of, task_of

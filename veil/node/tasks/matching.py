@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from veil.gitops.owner import OWNER
 from veil.manifest.ending import is_to_end
-from veil.manifest.task_pools import POOL
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.values.selectors import by_labels
 from veil.node.instances.slot_rules import exceeded, lacking
 from veil.objects.split import without_figures

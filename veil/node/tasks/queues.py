@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 
 from veil.agent.status import OBJECT_MISSING
 from veil.errors import InvalidInput
+from veil.manifest.kubernetes.task_pools import POOL, SLOTS_MAX, bounds_of, broken, is_pool
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import ONE_POD
 from veil.manifest.references import missing
-from veil.manifest.task_pools import POOL, SLOTS_MAX, bounds_of, broken, is_pool
 from veil.manifest.withheld import withheld_from
 from veil.node.instances.replicas import instances_of
 from veil.node.instances.slot_rules import exceeded

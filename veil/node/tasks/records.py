@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from veil.manifest.task_pools import POOL, is_task
+from veil.manifest.kubernetes.task_pools import POOL, is_task
 from veil.node.instances.replicas import instances_of
 from veil.store.groups import Name
 from veil.store.journal.tasks import TaskObjects

@@ -6,8 +6,8 @@ Its ``status.taskPool`` has the pool's ``name``, the ``tries`` that earlier runs
 import uuid
 
 from veil.errors import LimitExceeded
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.references import Objects, gathered
-from veil.manifest.task_pools import POOL
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.objects.split import without_figures

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from veil.manifest.task_pools import is_pool
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.mesh.ports import Handler
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.links import HostLinks

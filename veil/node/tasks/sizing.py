@@ -4,7 +4,7 @@ import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from veil.manifest.task_pools import SLOTS_MAX, bounds_of
+from veil.manifest.kubernetes.task_pools import SLOTS_MAX, bounds_of
 from veil.node.instances.slot_rules import RESOURCES
 from veil.node.records.batch import look_at
 from veil.node.tasks.matching import Shape

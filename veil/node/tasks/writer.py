@@ -6,8 +6,8 @@ from veil.api.ports import ObjectWriter
 from veil.channel.remarks import remark
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.kubernetes.task_pools import POOL, is_task
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.task_pools import POOL, is_task
 from veil.node.tasks.matching import Shape, obstacle, selects
 from veil.node.tasks.records import name_of
 from veil.node.tasks.runs import born

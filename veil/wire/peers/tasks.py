@@ -5,6 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
+from veil.wire.names import LABEL, NAME_MAX_CHARS
 from veil.wire.objects import BODY_MAX_BYTES
 from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
 from veil.wire.placement.rounds import Index, InstanceStatus
@@ -28,6 +29,7 @@ GENERATIONS = range(10**8, 10**9)
 
 SLOT_LOST = "SlotLost"
 
+_Label = Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=LABEL)]
 _Tickets = Annotated[tuple[Bytes16, ...], Meta(max_length=TICKETS_MAX)]
 
 
@@ -38,7 +40,7 @@ class TaskOrder(Message, frozen=True, tag="veil/task-order.1"):
     """Names this run."""
     slot: Bytes32
     """The hash of the slot's leaf."""
-    workload: Annotated[str, Meta(max_length=63)]
+    workload: _Label
     generation: Annotated[int, Meta(ge=GENERATIONS.start, lt=GENERATIONS.stop)]
     replica: Index
     template: Annotated[bytes, Meta(max_length=BODY_MAX_BYTES)]
@@ -82,7 +84,7 @@ class HostedTask(Message, frozen=True, tag="veil/hosted-task.1"):
 
     order: TaskOrder
     home: Bytes32
-    namespace: str
+    namespace: _Label
     life: bytes
     containers: tuple[str, ...]
     datasets: tuple[str, ...]

@@ -25,7 +25,7 @@ MANIFESTS = Path(__file__).parents[4] / "manifests"
 GOOD = (MANIFESTS / "hello.yaml").read_text()
 PEER = peer_id_text(Identity(Secret(b"p" * 32)).peer_id)
 
-FORMS = "Deployment, DaemonSet, StatefulSet, Job, Pod, HTTPRoute"
+FORMS = "Deployment, DaemonSet, StatefulSet, Job, Pod, TaskPool, HTTPRoute"
 KNOWN = (
     "Workload, Namespace, Node, Instance, GitSource, ConfigMap, Secret, PersistentVolumeClaim, CronJob, Service, Ingress, "
     "NetworkPolicy, HorizontalPodAutoscaler"

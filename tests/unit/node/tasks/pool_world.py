@@ -21,7 +21,7 @@ from veil.api.verbs import Verbs
 from veil.client.requests import MERGE
 from veil.errors import MeshUnavailable
 from veil.identity import peer_id_text
-from veil.manifest.task_pools import is_task
+from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.location import placed
 from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import LevelLoop

@@ -14,7 +14,7 @@ from veil.api import verbs
 from veil.api.kinds import BARE_POD, CONFIGMAP, JOB, POD, TASKPOOL
 from veil.api.restarts import PodRestarts
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, ManifestInvalid
-from veil.manifest.task_pools import SLOTS_MAX, is_task
+from veil.manifest.kubernetes.task_pools import SLOTS_MAX, is_task
 from veil.node.tasks import writer
 from veil.node.tasks.sizing import GROW_AFTER_S
 from veil.types import Obj, PeerId

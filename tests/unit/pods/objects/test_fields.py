@@ -21,10 +21,10 @@ _IN_PLACE = "in_place makes files or variables of it, which count here: tests/un
 _ALWAYS = "what it can ask for is always so"
 
 REFUSED = {
-    *("hostNetwork", "hostPID", "hostIPC", "containers.ports.hostPort"),
+    *("hostNetwork", "hostPID", "hostIPC", "containers.ports.hostPort", "taskPool.selector"),
     *(f"volumes.{name}" for name in ("hostPath.path", "hostPath.type", "nfs.server", "nfs.path", "nfs.readOnly")),
 }
-"""test_refusal.py has each."""
+"""test_refusal.py has each but the slot of a pool."""
 
 
 def _under(prefix: str, *names: str) -> Iterator[str]:
@@ -154,6 +154,10 @@ def test_every_field_of_the_template_counts() -> None:
 
 def test_the_tables_name_fields_of_the_schema() -> None:
     assert {*ELSEWHERE, *REFUSED, *OTHER_VALUES, *NAMES_OF_PARTS} - set(map(general, LEAVES)) == set()
+
+
+def test_no_pod_is_made_for_a_slot() -> None:
+    assert "TaskPool" in written({"containers": [{"name": "a", "image": "b"}], "taskPool": {"selector": ""}})
 
 
 def test_no_pod_is_made_for_a_dataset() -> None:

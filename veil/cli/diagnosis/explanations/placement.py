@@ -125,7 +125,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         WAIT,
     ),
     "NoSlot": (
-        Cause.IN_PROGRESS,
+        Cause.NONE_FITS,
         "Its TaskPool is gone, or its slots cannot run it.",
         "Apply a pool of that name that can run it, or delete the task and create it again.",
     ),
