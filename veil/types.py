@@ -59,6 +59,12 @@ TAINTS_MAX = 8
 GIVEN = "yes"
 """The value of labels by which a node gives something."""
 
+LABEL_GENERATION = "veil.dev/generation"
+LABEL_REPLICA = "veil.dev/replica"
+
+TEMPLATE_GENERATION = "veil.dev/template-generation"
+"""This annotation says in which generation what a Workload runs, or where it may run, last changed."""
+
 LABEL_WORKLOAD = "veil.dev/workload"
 """The label of an Instance, and of its Pod, that names its Workload."""
 

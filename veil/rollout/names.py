@@ -7,13 +7,10 @@ and the second one is told AlreadyExists instead of making a twin. Scaling leave
 import re
 from typing import NamedTuple
 
+from veil.types import LABEL_GENERATION as LABEL_GENERATION
+from veil.types import LABEL_REPLICA as LABEL_REPLICA
 from veil.types import LABEL_WORKLOAD as LABEL_WORKLOAD
-
-LABEL_GENERATION = "veil.dev/generation"
-LABEL_REPLICA = "veil.dev/replica"
-
-TEMPLATE_GENERATION = "veil.dev/template-generation"
-"""This annotation says in which generation what a Workload runs, or where it may run, last changed."""
+from veil.types import TEMPLATE_GENERATION as TEMPLATE_GENERATION
 
 SUPPLIED = "veil.dev/supplied"
 """This annotation says after which generation a template got the objects that it names, if they came later."""

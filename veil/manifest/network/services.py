@@ -11,10 +11,11 @@ from typing import NamedTuple, TypeVar
 
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes.deployments import deployment_of
+from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network.label_index import LabelIndex, text_labels
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.sidecars import lasting
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import LABEL_GENERATION, LABEL_REPLICA, LABEL_WORKLOAD, TEMPLATE_GENERATION, Obj
 from veil.wire.network_policies import Protocol
 
 K = TypeVar("K")
@@ -188,6 +189,9 @@ def labels_of(workload: Obj) -> Mapping[str, str]:
     name = str(workload["metadata"]["name"])
     shown = deployment_of(workload)["spec"]["template"]["metadata"].get("labels") or {}
     fixed = {LABEL_WORKLOAD: name} | (dict.fromkeys((JOB_NAME, "job-name"), name) if ends(template_of(workload)) else {})
+    if is_bare(workload.get("spec") or {}):  # `kubectl expose pod` selects by all of a Pod's labels
+        generation = (workload["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION, "1")
+        fixed |= {LABEL_GENERATION: generation, LABEL_REPLICA: "0"}
     return {**(workload["metadata"].get("labels") or {}), **shown, **fixed}
 
 

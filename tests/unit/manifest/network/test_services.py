@@ -6,7 +6,8 @@ import pytest
 
 from veil.manifest.network.service_faults import fault_of
 from veil.manifest.network.services import Listed, PortCalled, WorkloadPorts, listed
-from veil.types import Obj
+from veil.rollout.instance import new_instance
+from veil.types import TEMPLATE_GENERATION, Obj
 
 
 def workload(name: str, *ports: Obj, labels: dict[str, str] | None = None, **template: Any) -> Obj:
@@ -147,3 +148,10 @@ def test_where_unlisted_ports_are_open_few_services_lead_nowhere(port: Obj, kind
     written["spec"]["type"] = kind
     assert fault_of(written, [DB])
     assert (fault_of(written, [DB], open_inside=True) is not None) == is_fault
+
+
+def test_a_service_selects_a_single_pod_by_all_the_labels_that_it_shows() -> None:
+    pod = workload("one", labels={"run": "one"}, identity="Name")
+    pod["metadata"]["annotations"] = {TEMPLATE_GENERATION: "3"}
+    exposed = service("one", new_instance(pod, 3, 0)["metadata"]["labels"], {"port": 80})
+    assert listed([pod], [exposed])[0].selected == ("one",)
