@@ -447,7 +447,7 @@ class NodeSettings:
     )
     pod_network: IPv4Network | None = _setting(
         "VEIL_POD_NETWORK",
-        f"a private /12, the same on all nodes, for Pod addresses that work across nodes; new nodes get {value.USUAL_POD_NETWORK}",
+        f"a private /12, the same on all nodes, for Pod addresses across nodes; new nodes get {value.USUAL_POD_NETWORK}",
         value.pod_network,
         None,
     )

@@ -19,7 +19,7 @@ import json, os, zlib
 from distributed import Client
 
 with Client("tcp://localhost:8786", timeout=120) as client:
-    client.wait_for_workers(2)
+    client.wait_for_workers(2, timeout=180)
     workers = sorted(client.nthreads())
     parts = [client.submit(os.urandom, {PART_BYTES}, workers=[one], pure=False) for one in workers]
     sums = [client.gather(client.map(zlib.crc32, parts, workers=[one], pure=False)) for one in workers]

@@ -14,11 +14,14 @@ from veil.errors import MeshUnavailable
 from veil.node.peers.names import LISTED_S, KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S
 from veil.node.peers.services import SERVICES, WHOLE_SERVICES
+from veil.services.pod_addresses import block_at
 from veil.services.tickets import STEP_S
+from veil.setting_values import USUAL_POD_NETWORK
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.policy import NEW_CLUSTER, write_policy
 
 pytestmark = pytest.mark.looptime
 
@@ -199,3 +202,25 @@ async def test_a_node_that_runs_nothing_there_gets_no_patch_for_the_answer_that_
     assert await world.far.request(world.identity.peer_id, SERVICES, question) == encoded_patch(None, None)
     with pytest.raises(MeshUnavailable):
         await world.mesh.request(world.other.peer_id, SERVICES, question)
+
+
+async def test_a_node_learns_the_blocks_of_the_nodes_that_run_its_namespace(asking: Asking) -> None:
+    scene, home = asking.scene, asking.scene.world.identity.peer_id
+    scene.world.write(lambda writer: writer.put_policy(write_policy(NEW_CLUSTER)))
+    assert scene.far._carrier is not None
+    scene.far._carrier.pod_network = USUAL_POD_NETWORK
+
+    async def known() -> tuple[dict[str, bytes], list[bytes]]:
+        await scene.far.sync()
+        return scene.state().spaces[0].blocks, [door.peer for door in scene.state().doors]
+
+    assert await known() == ({}, [])
+    scene.ready(1, home, InstanceStatus(phase="Pending"))
+    reached = {str(block_at(USUAL_POD_NETWORK, scene.world.projection.address_blocks()[home])): home}, [home]
+    assert await known() == reached
+    scene.far._heard.clear()
+    asking.fault = "lost"
+    assert await known() == reached, "after a restart without a home node"
+    asking.fault = ""
+    scene.ready(1, scene.world.other.peer_id)
+    assert await known() == ({}, [])
