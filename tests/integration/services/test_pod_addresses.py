@@ -1,6 +1,7 @@
 """Connections between Pods on two nodes, by address: real links, rules, processes and TLS."""
 
 import asyncio
+import select
 import shutil
 import socket
 from collections.abc import AsyncIterator, Iterator
@@ -77,7 +78,10 @@ async def test_an_address_leads_to_its_pod_within_the_namespace_and_its_policies
     with datagrams(web) as client:
         for end, address in ((db, DB), (cache, CACHE)):
             with datagrams(end) as server:
-                client.sendto(address.encode(), (address, UNLISTED))
+                for _ in range(int(ENOUGH_S)):  # a busy node may drop one
+                    client.sendto(address.encode(), (address, UNLISTED))
+                    if select.select([server], [], [], 1)[0]:
+                        break
                 server.sendto(*server.recvfrom(99))
                 assert client.recvfrom(99) == (address.encode(), (address, UNLISTED))
 
