@@ -10,10 +10,9 @@ from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
 from veil.placement.ports import SingleRunRecord
 from veil.placement.rules.eligibility import anchored, runs_once
-from veil.placement.winner.renewals import bound_of
 from veil.types import Digest, ObjectId, PeerId
 from veil.wire.codec import encode
-from veil.wire.placement.rounds import AnyBound, Leaf
+from veil.wire.placement.rounds import AnyBound, Leaf, read_bound
 
 SWEEP_S = 600.0
 """How often the records of templates that are gone are removed."""
@@ -26,7 +25,7 @@ class SingleRuns:
         self.local = local
         self._record = record
         self._of_workload: dict[bytes, dict[Digest, AnyBound]] = {}
-        for bound in map(bound_of, record.all()):
+        for bound in map(read_bound, record.all()):
             self._of_workload.setdefault(bound.leaf.object_id, {})[hash_of(bound.leaf)] = bound
         self._sweep_s = local.now() + SWEEP_S
 
