@@ -52,7 +52,7 @@ def test_it_is_a_workload_of_one_replica_that_has_its_name() -> None:
 def test_one_that_ends_runs_once() -> None:
     workload = validate_object(workload_of(pod(restartPolicy="Never")))
     assert (holds(workload), jobs.holds(workload)) == (True, False)
-    assert split(workload).steering == Steering(parallelism=1)
+    assert split(workload).steering == Steering(parallelism=1, once=True)
     assert "backoffLimit" not in workload["spec"]["template"]
 
 
