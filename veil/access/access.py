@@ -63,6 +63,13 @@ class Access:
         node = self._projection.node(peer)
         return node is not None and node.confirmed_operator in self.confirmed_owners(namespace)
 
+    def writes(self, peer: PeerId, namespace: NamespaceId) -> bool:
+        """Whether the registry would accept a Workload in the namespace from the operator of ``peer``."""
+        node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
+        if node is None or space is None or (account := node.confirmed_operator) is None:
+            return False
+        return account in self.owners(namespace) or Right.WRITE in Right(self._projection.rights(namespace, space.owner, account))
+
     # accounts
 
     def sees(self, account: Address, obj: Obj) -> bool:

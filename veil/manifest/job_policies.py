@@ -48,9 +48,14 @@ def verdict(rules: Collection[Rule], container: str, exit_code: int) -> Says:
     return next((rule.says for rule in rules if rule.meets(container, exit_code)), Says.COUNT)
 
 
+def on_disruption(rules: Collection[Rule]) -> Says:
+    """Returns what the rules say of a pod that its node has ended, or that was lost with it."""
+    return next((rule.says for rule in rules if not rule.codes), Says.COUNT)
+
+
 def forgives_nodes(rules: Collection[Rule]) -> bool:
     """True if a pod that its node has ended does not count as failed."""
-    return next((rule.says for rule in rules if not rule.codes), Says.COUNT) is Says.IGNORE
+    return on_disruption(rules) is Says.IGNORE
 
 
 def is_met(policy: Any, succeeded: Collection[int]) -> bool:

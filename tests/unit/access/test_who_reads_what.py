@@ -17,7 +17,9 @@ from veil.api.drafts import PATH as DRAFTS
 from veil.api.kinds import KINDS as SERVED
 from veil.chain.records import Right
 from veil.errors import Forbidden, MeshUnavailable
+from veil.types import Generation, ReplicaKey
 from veil.wire.objects import KINDS as ANCHORED
+from veil.wire.objects import object_id
 
 OF_THE_MESH = {request for request in REQUESTS if request.startswith("/veil/")}
 """Answered by its own process, which lets members alone in (tests/integration/mesh)."""
@@ -76,6 +78,14 @@ async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Pat
         promised = {content for content in Content if READERS[content][party] is Extent.ALL}
         open_to_it = anchored if party is Party.READER else anchored | kept
         assert promised <= found[party] | open_to_it, f"the table promises more to {party}"
+
+
+async def test_tasks_need_a_home_node_whose_operator_may_write_workloads(whole: Whole) -> None:
+    slots, key = whole.node.work.hosting.slots, ReplicaKey(object_id("default", "pool"), Generation(1), 0)
+    assert slots is not None
+    for name, right, may in (("home node", Right.EDIT, False), ("home node", Right.WRITE, True), ("viewer", Right.ALL, False)):
+        whole.grant(whole.peers[name], right)
+        assert slots.node.is_home(whole.peers[name].peer, key) is may
 
 
 async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:

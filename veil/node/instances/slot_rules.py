@@ -4,8 +4,6 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
-from msgspec import structs
-
 from veil.agent.plan.keys import DesiredInstance
 from veil.manifest.kubernetes.volume_claims import named_claims
 from veil.manifest.machine_needs import needs_of
@@ -69,13 +67,6 @@ class SlotTask:
         self.asked = Resources(containers={one["name"]: figures[one["name"]] for one in lasting(template)})
         if why := lacking(dict(slot.spec), template) or exceeded(room, [self.asked.total()]):
             raise ValueError(f"the slot lacks {why}")
-        limits = {
-            name: structs.replace(
-                one, cpu_milli=one.cpu_milli or room.cpu_milli, memory_bytes=one.memory_bytes or room.memory_bytes
-            )
-            for name, one in self.asked.containers.items()
-        }
-        self._limits = Resources(containers=limits)
         given = {one["claim"]["name"]: one for one in slot.spec.get("volumes", ()) if "claim" in one}
         self._claims: dict[str, str] = {}
         """The slot's volume for each claim among the task's volumes."""
@@ -93,7 +84,7 @@ class SlotTask:
             key=self._binding.key,
             workload=self._binding.workload,
             spec=self.template,
-            resources=self._limits,
+            resources=self.asked,
             claims={volume: slot.claims[its] for volume, its in self._claims.items() if its in slot.claims},
             has_claims=slot.has_claims or not self._claims,
         )

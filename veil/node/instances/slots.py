@@ -17,7 +17,15 @@ from veil.agent.logs.kept import KeptLog
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import MISSING
 from veil.agent.plan.runtime_classes import RuntimeClasses
-from veil.agent.status import invalid_template, object_missing, same, terminating, waiting_for_claim, waiting_for_coordinator
+from veil.agent.status import (
+    IMAGE_REFUSED_BY_NODE,
+    invalid_template,
+    object_missing,
+    same,
+    terminating,
+    waiting_for_claim,
+    waiting_for_coordinator,
+)
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.manifest.datasets import datasets_of
 from veil.manifest.kubernetes.task_pools import POOL
@@ -32,7 +40,7 @@ from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 log = logging.getLogger(__name__)
 
-Admission = Literal["accepted", "later", "no slot"]
+Admission = Literal["accepted", "later", "closed", "no slot"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,6 +54,9 @@ class SlotNode:
     """Returns the hash of a bound replica's leaf."""
     life: Callable[[ObjectId], bytes]
     is_home: Callable[[PeerId, ReplicaKey], bool]
+    """True for a home node of the replica's namespace whose operator may write workloads there."""
+    is_closed: Callable[[], bool]
+    """True while the operator wants no new work. It never depends on the node's room."""
     on_status: Callable[[ReplicaKey, InstanceStatus], None]
     on_gone: Callable[[ReplicaKey], None]
 
@@ -103,6 +114,12 @@ class Slots:
         self._ended, self._grace, self.is_known = set(ended), grace or Grace(), True
         self._settle()
 
+    @property
+    def given_up(self) -> frozenset[ReplicaKey]:
+        """The slots that another node may take, because they are empty and this one starts no task."""
+        closed = frozenset(one.key for one in self._slots.values() if self.node.is_closed())
+        return closed - {one.slot for one in self._present.values()}
+
     def holds(self, leaf: bytes) -> bool:
         return leaf in self._slots
 
@@ -118,6 +135,8 @@ class Slots:
         slot = self._slots.get(order.slot)
         if slot is None or not self.node.is_home(home, slot.key):
             return "no slot"
+        if self.node.is_closed():
+            return "closed"
         key, task = binding_of(order, slot.namespace).key, _read(order, slot)
         if key in self.records or key in self._present or key in self._others or (task and not self._has_room(slot, task)):
             return "later"
@@ -188,6 +207,8 @@ class Slots:
             if status.phase in ("Succeeded", "Failed"):
                 self._present[key].has_ended = True
                 self._end(key, status)
+            elif status.reason == IMAGE_REFUSED_BY_NODE:  # a replica would go to another node
+                self._end(key, structs.replace(status, phase="Failed"))
             else:
                 self._present[key].status = status
                 self.on_news(key)
@@ -272,7 +293,10 @@ class Slots:
         """A slot keeps its room until its last task is gone. Its status says nothing of tasks."""
         now_s, before = self.node.clock.now_s(), self._said
         self._said = dict.fromkeys(used, terminating(None, now_s))
-        self._said |= {one.key: _slot_status(one, now_s, is_used=one.key in used) for one in self._slots.values()}
+        self._said |= {
+            one.key: _slot_status(one, now_s, is_used=one.key in used, is_closed=self.node.is_closed())
+            for one in self._slots.values()
+        }
         for key, status in self._said.items():
             if not same(before.get(key), status):
                 self.node.on_status(key, status)
@@ -288,11 +312,11 @@ def _read(order: TaskOrder, slot: DesiredInstance) -> SlotTask | None:
         return None
 
 
-def _slot_status(slot: DesiredInstance, now_s: float, *, is_used: bool) -> InstanceStatus:
+def _slot_status(slot: DesiredInstance, now_s: float, *, is_used: bool, is_closed: bool) -> InstanceStatus:
     if slot.spec.get(MISSING):
         return object_missing(now_s)
     if not slot.runs:
         return waiting_for_coordinator(None, now_s)
     if not slot.has_claims and not is_used:
         return waiting_for_claim(now_s)
-    return InstanceStatus(phase="Running", ready=slot.has_claims, observed_s=int(now_s))
+    return InstanceStatus(phase="Running", ready=slot.has_claims and not is_closed, observed_s=int(now_s))

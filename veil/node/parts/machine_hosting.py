@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from collections.abc import Callable
 
 from msgspec import structs
 
@@ -53,7 +54,9 @@ from veil.wire.site_rules import SiteRefusal
 log = logging.getLogger(__name__)
 
 
-def _slot_node(base: Foundation, state: ClusterState, circles: Circles) -> SlotNode:
+def _slot_node(base: Foundation, state: ClusterState, circles: Circles, is_off_duty: Callable[[], bool]) -> SlotNode:
+    access = state.view.access
+
     def leaf(key: ReplicaKey) -> bytes:
         binding = base.journal.bindings.get(*key)
         return leaf_hash(decode(binding.leaf, Leaf)) if binding is not None else b""
@@ -64,7 +67,8 @@ def _slot_node(base: Foundation, state: ClusterState, circles: Circles) -> SlotN
         classes=base.classes,
         leaf=leaf,
         life=state.view.life,
-        is_home=lambda peer, key: bool(state.view.access.told(TASKS, peer, key.namespace_id)),
+        is_home=lambda peer, key: bool(access.told(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id),
+        is_closed=lambda: is_off_duty() or state.viewpoint.status() == "Cordoned",
         on_status=circles.status_changed,
         on_gone=circles.instance_gone,
     )
@@ -113,8 +117,8 @@ class MachineHosting:
             ),
             on_gone=lambda key: self.slots.gone(key),
         )
-        self.slots: Slots = Slots(_slot_node(base, state, circles), self.agent)
-        self.capacity = MeasuredCapacity(
+        self.slots: Slots = Slots(_slot_node(base, state, circles, lambda: self.capacity.off_duty), self.agent)
+        self.capacity: MeasuredCapacity = MeasuredCapacity(
             base.clock,
             directory,
             limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
@@ -137,7 +141,7 @@ class MachineHosting:
         return self._datasets.admission.refuses(workload, needs)
 
     def given_up(self) -> frozenset[ReplicaKey]:
-        return self.agent.given_up
+        return self.agent.given_up | self.slots.given_up
 
     async def keep_claims(self, kept: KeptData) -> None:
         await asyncio.to_thread(self._claims.sync, kept.besides(self.agent.warnings.claims()))

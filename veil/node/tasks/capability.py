@@ -38,7 +38,7 @@ class TasksCapability(Capability):
             clock=base.clock,
             random=base.random,
             ask=partial(self._request, TASKS),
-            acts=lambda namespace: state.view.access.homes(namespace_id(namespace))[:1] == (base.identity.peer_id,),
+            acts=self._acts,
             has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
             namespace_uid=self._namespace_uid,
             on_run=state.reports.note_task,
@@ -80,6 +80,10 @@ class TasksCapability(Capability):
         if peer == self._state.mesh.peer_id:
             return await self.protocols()[protocol](peer, payload)
         return await self._state.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
+
+    def _acts(self, name: str) -> bool:
+        access, own, namespace = self._state.view.access, self._state.mesh.peer_id, namespace_id(name)
+        return access.homes(namespace)[:1] == (own,) and access.writes(own, namespace)
 
     def _namespace_uid(self, name: str) -> str:
         row = self._state.projection.object(KINDS["Namespace"], object_id(name, ""))

@@ -73,8 +73,12 @@ class TaskDesk:
             if self._slots.report(key) != home.told.get(key):  # containers change without a new status
                 home.news[key] = None
         unknown = [*(one for one in question.expected if one not in home.keys), *(one for one in said if said[one] == "no slot")]
-        accepted = tuple(one for one in said if said[one] == "accepted")
-        return encode(TasksAnswer(turn=turn, is_obeyed=True, accepted=accepted, unknown=tuple(unknown), reports=self._take(home)))
+        accepted, refused = (tuple(one for one in said if said[one] == word) for word in ("accepted", "closed"))
+        return encode(
+            TasksAnswer(
+                turn=turn, is_obeyed=True, accepted=accepted, refused=refused, unknown=tuple(unknown), reports=self._take(home)
+            )
+        )
 
     def _admit(self, peer: PeerId, order: TaskOrder) -> Admission:
         home = self._homes[peer]
@@ -141,6 +145,6 @@ class TaskDesk:
                 elif is_due:
                     self._slots.remove_log(key)
             elif not self._node.is_home(PeerId(record.home), key):
-                self._slots.stop(key, "the node that it was created on has left the namespace's homePeers")
+                self._slots.stop(key, "the node that it was created on has lost its right to run tasks")
         self._forget(over)
         self._node.table.wipe()

@@ -160,7 +160,8 @@ class HostLinks:
         self._records.write([one for one in news if one["status"]["reason"] != SLOT_LOST])
         for run in (one for one in news if one["status"]["reason"] == SLOT_LOST):
             self._lifecycle.lose(run, SLOT_LOST, run["status"]["message"])
-        for ticket in (one for one in answer.unknown if link.holder(one) is not None):
+        link.move([one for one in answer.refused if one in link.unsure], link.unsent)
+        for ticket in (one for one in (*answer.unknown, *answer.refused) if link.holder(one) is not None):
             self._shunned_s = {leaf: at_s for leaf, at_s in self._shunned_s.items() if at_s > self._clock.monotonic_s()}
             self._shunned_s[leaf_of(self._run(link, ticket))] = self._clock.monotonic_s() + SHUNNED_S
             self._give_up(link, ticket, SLOT_LOST, "its node has lost its slot, and does not know how it ended")

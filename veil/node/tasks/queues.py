@@ -60,10 +60,10 @@ class TaskQueues:
         return [one for one in found if namespace in (None, one["metadata"]["namespace"])]
 
     def slots(self, pool: Obj) -> dict[int, Obj]:
-        """Returns the slots of the pool's present template that are ready, by their numbers."""
+        """Returns the slots of the pool's present template that are on their nodes, by their numbers."""
         generation = desired_of(pool).generation
         seen = ((observed_of(one), one) for one in instances_of(self._store, object_id(*name_of(pool))) if leaf_of(one))
-        return {its.replica: one for its, one in seen if its.generation == generation and its.ready and its.phase == "Running"}
+        return {its.replica: one for its, one in seen if its.generation == generation and its.phase == "Running"}
 
     def note(self, run: Obj, *, is_there: bool) -> None:
         """Follows a run that was written or removed."""
@@ -122,7 +122,8 @@ class TaskQueues:
     def _open_slots(self, queue: PoolQueue, pool: Obj | None) -> dict[str, Obj]:
         if pool is None:
             return {}
-        ready, count = self.slots(pool), min(desired_of(pool).replicas, bounds_of(pool).most, queue.ceiling)
+        ready = {number: one for number, one in self.slots(pool).items() if one["status"]["ready"]}
+        count = min(desired_of(pool).replicas, bounds_of(pool).most, queue.ceiling)
         return {leaf_of(ready[one]): ready[one] for one in range(count) if one in ready and self._is_usable(ready[one])}
 
     def _hindrance(self, run: Obj, size: Figures, pool: Shape | None) -> tuple[str, str] | None:

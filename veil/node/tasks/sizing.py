@@ -57,13 +57,13 @@ class PoolSizing:
             await self._apply(Admitted.of(pool | {"spec": pool["spec"] | {"replicas": wanted}}), pool)
 
     def _wanted(self, pool: Obj, queue: PoolQueue, use: _Use) -> int:
-        now_s, bounds, ready = self._clock.monotonic_s(), bounds_of(pool), self._queues.slots(pool)
+        now_s, bounds, placed = self._clock.monotonic_s(), bounds_of(pool), self._queues.slots(pool)
         count: int = pool["spec"]["replicas"]
         busy = {number for number, _, _ in queue.running.values()}
         needed = range(count) if queue.waiting else busy | queue.used
         use.needed_s = {one: now_s if one in needed else use.needed_s.get(one, now_s) for one in range(count)}
         queue.used.clear()
-        is_full = bool(queue.waiting) and all(number in ready for number in range(count))
+        is_full = bool(queue.waiting) and all(number in placed for number in range(count))
         use.full_since_s = min(use.full_since_s, now_s) if is_full else math.inf
         wanted = max((one + 1 for one, at_s in use.needed_s.items() if now_s - at_s <= bounds.idle_s), default=0)
         if is_full and count < bounds.most and (not count or now_s - use.full_since_s >= GROW_AFTER_S):

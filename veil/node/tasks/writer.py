@@ -115,7 +115,7 @@ class TaskWriter:
     def _obstacle(self, pool: Shape, wanted: Admitted) -> str:
         parts = wanted.parts
         if not self._node.acts(parts.namespace):
-            return "only the first node in the namespace's homePeers runs tasks"
+            return "only the first node in the namespace's homePeers runs tasks, if its operator may write workloads there"
         if parts.notes is not None and parts.notes.owners:
             return "it has an owner, whose deletion every home node has to follow"
         assert parts.resources is not None

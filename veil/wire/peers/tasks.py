@@ -69,11 +69,13 @@ class TasksQuestion(Message, frozen=True, tag="veil/tasks-question.1"):
 
 
 class TasksAnswer(Message, frozen=True, tag="veil/tasks-answer.1"):
-    """Reports what has changed. An order that is neither accepted nor unknown has to wait until others have left its slot."""
+    """Reports what has changed. An order that is in none of its lists has to wait until others have left its slot."""
 
     turn: Bytes16
     is_obeyed: bool
     accepted: _Tickets = ()
+    refused: _Tickets = ()
+    """The runs that the host has never had, and will not start: it is cordoned, or outside its hours."""
     unknown: _Tickets = ()
     """The runs that the host neither has nor can have, because it lacks their slot."""
     reports: Annotated[tuple[TaskReport, ...], Meta(max_length=REPORTS_MAX)] = ()

@@ -68,7 +68,7 @@ class SlotHost:
         self.leaves: dict[ReplicaKey, bytes] = {}
         self.told: list[tuple[ReplicaKey, str]] = []
         """What placement has heard."""
-        self.is_cut_off = False
+        self.is_cut_off = self.is_cordoned = False
 
     async def start(self) -> None:
         self.agent = Agent(
@@ -87,6 +87,7 @@ class SlotHost:
             leaf=self.leaves.__getitem__,
             life=lambda of: self.world.life.encode(),
             is_home=lambda peer, key: peer in self.world.homes,
+            is_closed=lambda: self.is_cordoned,
             on_status=lambda key, status: self.told.append((key, status.phase)),
             on_gone=lambda key: self.told.append((key, "gone")),
         )

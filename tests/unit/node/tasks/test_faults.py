@@ -76,6 +76,18 @@ async def test_a_task_that_its_host_never_accepted_gets_another_slot(world: Pool
     await world.until("Succeeded")
 
 
+@pytest.mark.parametrize(("action", "limit", "phase"), [("Ignore", 0, "Running"), ("FailJob", 6, "Failed")])
+async def test_a_lost_slot_is_a_disruption(world: PoolWorld, action: str, limit: int, phase: str) -> None:
+    await world.pool()
+    host, rule = await world.place(), {"action": action, "onPodConditions": [{"type": "DisruptionTarget"}]}
+    await world.job("a", "serve", backoffLimit=limit, podFailurePolicy={"rules": [rule]})
+    await world.until("Running")
+    host.end_slots()
+    await world.place()
+    await asyncio.sleep(2)
+    assert (world.pods(), world.starts) == ([phase], 1 + (phase == "Running"))
+
+
 async def test_a_late_question_starts_nothing_again(world: PoolWorld) -> None:
     await world.pool()
     host = await world.place()

@@ -14,6 +14,7 @@ from veil.types import Obj, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Body
 from veil.wire.peers.tasks import GENERATIONS, TASKS_PER_SLOT_MAX, TaskOrder, TasksAnswer, TasksQuestion
+from veil.wire.placement.rounds import InstanceStatus
 
 pytestmark = pytest.mark.looptime
 
@@ -41,7 +42,9 @@ async def test_only_the_slot_decides_what_is_accepted(host: SlotHost) -> None:
     said = [host.slots.admit(HOME, order(host, number, pod_spec("serve"))) for number in range(3)]
     assert said == ["accepted", "accepted", "later"]
     await eventually(lambda: host.machine.records)
-    assert {one.spec.memory_bytes for one in host.machine.records.values()} == {4 << 30}, "no figure means the slot's"
+    assert {one.spec.memory_bytes for one in host.machine.records.values()} == {0}, (
+        "it has no claim to memory that the slot has not counted"
+    )
     for number in range(3, TASKS_PER_SLOT_MAX + 3):
         host.slots.admit(HOME, order(host, number, pod_spec("serve", cpu="0")))
     assert len(host.slots.records) == TASKS_PER_SLOT_MAX
@@ -103,6 +106,29 @@ async def test_a_slot_keeps_its_room_until_its_tasks_are_gone(world: PoolWorld, 
     assert (host.told[-1], world.pods("reason")) == ((slot, "Terminating"), ["SlotLost"])
     await eventually(lambda: (slot, "gone") in host.told)
     assert not host.machine.records
+
+
+async def test_a_cordoned_node_starts_no_task_and_gives_its_empty_slot_up(world: PoolWorld, host: SlotHost) -> None:
+    await world.pod("a", "serve")
+    await world.until("Running")
+    host.is_cordoned = True
+    await world.pod("b")
+    await asyncio.sleep(1)
+    assert (world.pods(), host.slots.given_up) == (["Running", "Pending"], set())
+    host.finish()
+    await eventually(lambda: host.slots.given_up == set(host.held))
+    await world.place()
+    await world.until("Succeeded", "Succeeded")
+
+
+async def test_a_task_whose_image_the_node_refuses_fails_and_leaves(world: PoolWorld, host: SlotHost) -> None:
+    host.machine.missing_images.add("veil.dev/busybox:1")
+    await world.pod("a")
+    await eventually(lambda: world.pods("reason") == ["ImagePullBackOff"])
+    (key,) = host.slots.records
+    host.slots.status_changed(key, InstanceStatus(phase="Pending", reason="ImageRefusedByNode"))
+    await world.until("Failed")
+    assert (world.pods("reason"), host.agent.desired()) == (["ImageRefusedByNode"], {})
 
 
 async def test_the_owner_reads_why_a_task_does_not_start(world: PoolWorld, host: SlotHost) -> None:
