@@ -77,6 +77,7 @@ async def test_a_task_that_its_host_never_accepted_gets_another_slot(world: Pool
 
 
 @pytest.mark.parametrize(("action", "limit", "phase"), [("Ignore", 0, "Running"), ("FailJob", 6, "Failed")])
+@pytest.mark.long
 async def test_a_lost_slot_is_a_disruption(world: PoolWorld, action: str, limit: int, phase: str) -> None:
     await world.pool()
     host, rule = await world.place(), {"action": action, "onPodConditions": [{"type": "DisruptionTarget"}]}
@@ -119,6 +120,7 @@ async def test_full_disks_lose_no_end(world: PoolWorld) -> None:
 
 
 @pytest.mark.parametrize("by", ["namespace", "workload"])
+@pytest.mark.long
 async def test_a_task_ends_when_its_name_is_another_s(world: PoolWorld, by: str) -> None:
     await world.pool()
     host = await world.place()

@@ -83,6 +83,7 @@ async def test_another_member_neither_starts_nor_sees_nor_drops_a_task(world: Po
     await eventually(lambda: not host.machine.records)
 
 
+@pytest.mark.long
 async def test_unfetched_ends_are_limited(world: PoolWorld, host: SlotHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(desk, "UNHEARD_MAX", 2)
     monkeypatch.setattr(desk, "UNHEARD_KEPT_S", 0)
@@ -131,6 +132,7 @@ async def test_a_task_whose_image_the_node_refuses_fails_and_leaves(world: PoolW
     assert (world.pods("reason"), host.agent.desired()) == (["ImageRefusedByNode"], {})
 
 
+@pytest.mark.long
 async def test_the_owner_reads_why_a_task_does_not_start(world: PoolWorld, host: SlotHost) -> None:
     host.machine.missing_images.add("veil.dev/busybox:1")
     await world.pod("a")
@@ -139,6 +141,7 @@ async def test_the_owner_reads_why_a_task_does_not_start(world: PoolWorld, host:
 
 
 @pytest.mark.parametrize(("limit", "value"), [("LOGS_MAX", 1), ("LOGS_MAX_BYTES", 1500), ("LOGS_KEPT_S", 6)])
+@pytest.mark.long
 async def test_old_logs_go_and_records_stay(
     world: PoolWorld, host: SlotHost, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:

@@ -85,6 +85,7 @@ async def test_a_deleted_pod_of_a_job_is_a_failed_try_and_no_restart(world: Pool
     assert (world.pods(), world.get(JOB, "work")["status"]["failed"], world.starts) == ([], 1, 1)
 
 
+@pytest.mark.long
 async def test_a_list_by_labels_makes_pods_only_of_the_tasks_that_have_them(
     world: PoolWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -148,6 +149,7 @@ async def test_what_the_pool_cannot_run_is_placed_and_its_author_is_told(
     assert not any(map(is_task, world.store.list("Workload")))
 
 
+@pytest.mark.long
 async def test_a_namespace_has_a_limited_number_of_pods(world: PoolWorld, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(writer, "PODS_MAX", 3)
     await world.pool()
