@@ -77,6 +77,7 @@ class Core:
         self.member = CommitteeMember(
             local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen, held_before=self.holders.held_before
         )
+        self.member.ended_before = self.holders.ended_before
         self.relays = Relays(local, self.member)
         self.admissions = Admissions(local, self.member.evaluation_s)
         self.trials = TrialAnswers(local, reports)

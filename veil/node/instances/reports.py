@@ -278,7 +278,7 @@ class InstanceReports:
             if silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]):
                 self._store.delete("Instance", *key)
                 self._note(of, one, None)
-            elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}):
+            elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}) and not self._is_final(of, obj):
                 lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
                 self._show(obj, of, lost, None)
             elif silent_s > self._silent_s and "placement" not in obj.get("status", {}) and hears(of):
@@ -289,6 +289,11 @@ class InstanceReports:
             self._note(of, one, None)
         self._heard_s = known
         self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
+
+    def _is_final(self, of: ObjectId, instance: Obj) -> bool:
+        """True for an end that no other run can follow."""
+        found = self._workload(of) if observed_of(instance).has_ended else None
+        return found is not None and found[1].steering.once
 
     def _drop_surplus(self, of: ObjectId) -> None:
         """Drops the replicas without a node in whose stead higher numbers run. The controller removes them without a report."""

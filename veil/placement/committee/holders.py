@@ -65,6 +65,7 @@ class KnownHolders:
                 holder.unjudged.add(name)
         self._single_runs.free(sender, holding.freed)
         self._record_single_runs(holder)
+        self._single_runs.note_success(sender, holding.succeeded)
         agrees = digest_of(holder.proofs) == holding.digest
         if agrees:
             self._agreed.add(sender)
@@ -112,6 +113,13 @@ class KnownHolders:
     def held_before(self, opened: Open) -> tuple[int, ...]:
         """Returns the replicas of a round that need no place, because of what other rounds have placed."""
         return self._held(opened, opened.replicas, lambda leaf: leaf.round != opened.round)
+
+    def ended_before(self, opened: Open) -> tuple[tuple[int, bool], ...]:
+        """Returns the round's replicas that run at most once and whose holder is gone, each with whether it had succeeded."""
+        heard = {one.leaf for one in self._of_workload.get(opened.object_id, {}).values() if self._answers(one.leaf)}
+        gone = (one.leaf for one in self._single_runs.of(opened.object_id) if one.leaf not in heard and not self.is_listening)
+        asked = (leaf for leaf in gone if leaf.generation == opened.generation and leaf.replica in opened.replicas)
+        return tuple({leaf.replica: leaf in self._single_runs.succeeded for leaf in asked}.items())
 
     def is_held_by_another(self, opened: Open, won: Leaf) -> bool:
         """True if the replica of ``won`` needs no place, because of what other nodes or other replicas hold."""

@@ -79,6 +79,8 @@ class CommitteeMember:
         self._checks = checks
         self._chosen = chosen
         self._held_before = held_before
+        self.ended_before: Callable[[Open], tuple[tuple[int, bool], ...]] = lambda opened: ()
+        """Names those of them that run at most once, and whose holder is gone."""
         self._telemetry: OrderedDict[tuple[PeerId, RoundId], bytes] = OrderedDict()
         self._rounds_of: dict[PeerId, list[RoundId]] = {}
         """The rounds of each candidate's telemetry, oldest first."""
@@ -524,7 +526,7 @@ class CommitteeMember:
         self._tell(entry, finding.reason)
         entry.answer = self._withheld(entry.coordinator, RoundId(entry.open.round), finding)
         if finding.replicas:
-            held = HeldElsewhere(round=entry.open.round, replicas=finding.replicas)
+            held = HeldElsewhere(round=entry.open.round, replicas=finding.replicas, ended=self.ended_before(entry.open))
             return [self.local.send(entry.coordinator, held), entry.answer]
         return [entry.answer]
 

@@ -25,7 +25,10 @@ class SingleRuns:
         self.local = local
         self._record = record
         self._of_workload: dict[bytes, dict[Digest, AnyBound]] = {}
-        for bound in map(read_bound, record.all()):
+        self.succeeded: set[Leaf] = set()
+        for proof, has_succeeded in record.all():
+            bound = read_bound(proof)
+            self.succeeded |= {bound.leaf} if has_succeeded else set()
             self._of_workload.setdefault(bound.leaf.object_id, {})[hash_of(bound.leaf)] = bound
         self._sweep_s = local.now() + SWEEP_S
 
@@ -47,9 +50,16 @@ class SingleRuns:
         if not is_bound(self.local, bound):
             return False
         if found is not None and self._of_workload.get(leaf.object_id, {}).get(name) != bound:
-            self._record.put(name, encode(bound))
+            self._record.put(name, encode(bound), succeeded=leaf in self.succeeded)
             self._of_workload.setdefault(leaf.object_id, {})[name] = bound
         return True
+
+    def note_success(self, holder: PeerId, leaves: Iterable[Leaf]) -> None:
+        """Records that the holder's replicas have succeeded, so that the loss of their node does not fail their Job."""
+        for leaf in (one for one in leaves if one.peer == holder and one not in self.succeeded):
+            if (bound := self._of_workload.get(leaf.object_id, {}).get(hash_of(leaf))) is not None:
+                self._record.put(hash_of(leaf), encode(bound), succeeded=True)
+                self.succeeded.add(leaf)
 
     def free(self, holder: PeerId, leaves: Iterable[Leaf]) -> None:
         """Forgets those of ``leaves`` that are the holder's."""
@@ -71,6 +81,7 @@ class SingleRuns:
     def _remove(self, leaves: Collection[Leaf]) -> None:
         if leaves:
             self._record.remove(map(hash_of, leaves))
+        self.succeeded.difference_update(leaves)
         for leaf in leaves:
             proofs = self._of_workload.get(leaf.object_id, {})
             proofs.pop(hash_of(leaf), None)

@@ -52,7 +52,8 @@ _CONDITIONS = {
 }
 """How a round's end is told to people."""
 
-_RAN_ONCE = reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time"
+_SUCCEEDED = "Completed", "it had succeeded when its node stopped reporting"
+_LOST = reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time"
 
 
 def condition_of(reason: str) -> str:
@@ -89,9 +90,25 @@ class Conditions:
         """Returns the reason and the message that were shown last; empty for none."""
         return self._shown.get(key, ("", ""))
 
-    def has_failed(self, key: ReplicaKey) -> bool:
-        """True if the replica has lost its node, and gets no other."""
-        return self.of(key) == _RAN_ONCE
+    def has_ended(self, key: ReplicaKey) -> bool:
+        """True if the replica has had its one run, and gets no other node."""
+        return self.of(key) in (_LOST, _SUCCEEDED)
+
+    def heard(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        """Takes a holder's status. The success of a replica that runs at most once outlasts its lease."""
+        self.forget(key)
+        if status.phase == "Succeeded" and runs_once(self.local.view, key.object_id):
+            self._shown[key] = _SUCCEEDED
+
+    def show_end(self, key: ReplicaKey, *, has_succeeded: bool) -> Effects:
+        """Shows what the committee knows of a replica that runs at most once, unless its holder is heard here."""
+        if self._leases.get(key) is not None or not runs_once(self.local.view, key.object_id):
+            return []
+        reason, message = self._shown[key] = _SUCCEEDED if has_succeeded else _LOST
+        status = InstanceStatus(
+            phase="Succeeded" if has_succeeded else "Failed", reason=reason, message=message, observed_s=self.local.wall_s()
+        )
+        return [Show(key, status)]
 
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a replica that does not wait any more."""
@@ -113,12 +130,8 @@ class Conditions:
         if lease is not None:
             lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason
             return []
-        if self.has_failed(key):
+        if self.has_ended(key):
             return []
-        if before == reason == reasons.HELD_ELSEWHERE and runs_once(self.local.view, key.object_id):
-            # Not at the first refusal: a holder that frees the replica may tell the committee a moment after this node.
-            reason, message = self._shown[key] = _RAN_ONCE
-            return [Show(key, InstanceStatus(phase="Failed", reason=reason, message=message, observed_s=self.local.wall_s()))]
         is_known = before == reason and (said == message or not (reason in _SITE_REASONS or IN_QUEUE in said + message))
         if is_known or (busy and before in _CONDITIONS.values()):
             return []

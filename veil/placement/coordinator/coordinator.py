@@ -210,7 +210,7 @@ class Coordinator:
 
     def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> None:
         if round := self._rounds.get(RoundId(held.round)):
-            round.on_held_elsewhere(signer, held.replicas)
+            round.on_held_elsewhere(signer, held)
 
     def on_silent(self, signer: PeerId, said: Silent, signed: Signed) -> Effects:
         round = self._rounds.get(RoundId(said.round))
@@ -277,7 +277,7 @@ class Coordinator:
         is_news = before is not None and before.status != renew.status
         if (heard := self.leases.heard(sender, renew)) and acting:
             self._forget(key, moving=renew.moving)
-            self._conditions.forget(key)
+            self._conditions.heard(key, renew.status)
             if renew.status.reason != reasons.WAITING_FOR_KEY:
                 self._winners.forget(key)
             if not renew.moving:
@@ -352,7 +352,7 @@ class Coordinator:
         under_way = self._under_way()
         group = [entry for entry in group if self._is_unheld(entry.wanted.key) and entry.wanted.key not in under_way]
         group = [entry for entry in group if entry.wanted.replica < found.envelope.replicas]
-        group = [entry for entry in group if not self._conditions.has_failed(entry.wanted.key)]
+        group = [entry for entry in group if not self._conditions.has_ended(entry.wanted.key)]
         group = sorted(group, key=lambda entry: (not has_data(found, entry), entry.wanted.replica))
         group = [entry for entry in group if has_data(found, entry) == has_data(found, group[0])]
         group = [entry for entry in group if self._is_held(entry) == self._is_held(group[0])][:REPLICAS_PER_ROUND_MAX]
@@ -383,6 +383,7 @@ class Coordinator:
         shard = shard_of(found.object_id)
         keys = [entry.wanted.key for entry in self.backlog.of_template(found.object_id, found.generation)]
         unheld = [key for key in keys if self.leases.get(key) is None and key.replica < found.envelope.replicas]
+        unheld = [key for key in unheld if not self._conditions.has_ended(key)]
         if not unheld or not self.shards.may_place(shard, found.block) or self._shard(shard).is_closed:
             return []
         waiting = sorted(set(unheld) - self._under_way())
@@ -478,7 +479,9 @@ class Coordinator:
             return []
         held = [entry for entry in group if entry.wanted.replica in round.held_elsewhere]
         if held and failed.reason == reasons.HELD_ELSEWHERE:
-            return self._postpone(held, *condition_after(failed))  # the others stay due
+            ends = {key: round.ended[key.replica] for key in round.keys if key.replica in round.ended}
+            shown = [one for key, well in ends.items() for one in self._conditions.show_end(key, has_succeeded=well)]
+            return shown + self._postpone(held, *condition_after(failed))  # the others stay due
         if failed.turned_away:
             return self._show_all(group, failed.reason, failed.message)
         if try_again(self.backlog, group, round.parts.key_epoch, round.open, failed):

@@ -26,6 +26,7 @@ from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import possible_checkers
 from veil.types import Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
+from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
@@ -103,6 +104,7 @@ class Round:
         """Committee members that did not answer in time."""
         self.held_elsewhere: set[int] = set()
         """The replicas of which committee members say that they have a holder."""
+        self._ends: dict[int, set[bool | None]] = {}
         self.decided = False
         """True once the committee's answers were opened."""
         self.handout = handout
@@ -243,9 +245,16 @@ class Round:
             self._finding = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
         return self._consider()
 
-    def on_held_elsewhere(self, signer: PeerId, replicas: Collection[int]) -> None:
+    def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> None:
         if self._index(signer) in self._quorum.asked:
-            self.held_elsewhere.update(replicas)
+            self.held_elsewhere.update(held.replicas)
+            for replica in held.replicas:
+                self._ends.setdefault(replica, set()).add(dict(held.ended).get(replica))
+
+    @property
+    def ended(self) -> dict[int, bool]:
+        """The replicas whose one run is over, and whether each has succeeded. One member that hears the holder prevails."""
+        return {replica: True in said for replica, said in self._ends.items() if None not in said}
 
     def on_silent(self, signer: PeerId, said: Silent, signed: Signed) -> Effects:
         """Takes a member's statement. Once they are enough, all who judge the decision get them, and the round goes on."""

@@ -32,7 +32,8 @@ class _Member:
     """When the newest announcement that it agreed to was sent."""
     has_probed: bool = False
     freed: list[Leaf] = field(default_factory=list)
-    """The freed leaves that it has not confirmed yet."""
+    succeeded: list[Leaf] = field(default_factory=list)
+    """These two hold what it has not confirmed yet."""
 
 
 class Announcements:
@@ -70,6 +71,7 @@ class Announcements:
             dropped=tuple(sha256(proof) for proof in sorted(before - proofs)),
             digest=digest_of(map(sha256, proofs)),
             freed=tuple(member.freed),
+            succeeded=tuple(member.succeeded),
         )
         member.told, member.sent_s, member.is_sure, member.has_probed = proofs, self.local.now(), False, False
         return AnnounceHolding(peer, holding, member.sent_s)
@@ -78,6 +80,13 @@ class Announcements:
         """Tells all members, until they answer, that a replica which runs at most once may be placed again."""
         for member in self._members.values():
             member.freed, member.sent_s = [*member.freed, leaf][-HELD_MAX:], NEVER_S
+
+    def note_success(self, leaf: Leaf) -> None:
+        """Tells all members, until they answer, that a replica which runs at most once has succeeded."""
+        for peer in self.local.committee():
+            member = self._members.setdefault(peer, _Member())
+            if leaf not in member.succeeded:
+                member.succeeded, member.sent_s = [*member.succeeded, leaf][-HELD_MAX:], NEVER_S
 
     def on_probe(self, sender: PeerId) -> None:
         """Has a member that asks get the whole list at the next turn."""
@@ -93,6 +102,7 @@ class Announcements:
         if not heard.agrees:
             member.told = None
             return
+        member.succeeded = [leaf for leaf in member.succeeded if leaf not in announced.holding.succeeded]
         if self.local.now() >= self.guarded_until_s:
             self._unbroken_since_s = self.local.now()
         member.agreed_s = max(member.agreed_s, announced.sent_s)

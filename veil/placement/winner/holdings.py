@@ -129,6 +129,7 @@ class Holdings:
         self._progress[key] = _Progress(max(0, last - SEARCHED_AFTER_RESTART), seen_s=now, held=True, denied=True)
         if binding.state != "reserved":
             self._renewals.begun.add(key)
+        self._progress[key].is_retired = binding.state == "superseded" and found is not None and found.envelope.steering.paused
         if binding.state == "bound":
             news, not_before_s = self._tails.news(shard_of(key.object_id)), now + START_LEASES * self.local.settings.lease_s
             self._progress[key].tenure = Tenure(is_fenced(binding.template), news, alone_s=now, not_before_s=not_before_s)
@@ -224,6 +225,9 @@ class Holdings:
         """Frees the room of a replica of which nothing runs again. Its binding stays for its log."""
         if self.holds(key):
             self._capacity.release(key)
+            proof, status = self._held[key].bound, self._renewals.status_of(key)
+            if proof and status is not None and status.phase == "Succeeded" and runs_once(self.local.view, key.object_id):
+                self.announcements.note_success(bound_of(proof).leaf)
 
     def give_up(self, reason: str = reasons.NOT_MEMBER, which: Callable[[ObjectId], bool] = lambda of: True) -> Effects:
         """Ends this node's replicas of those workloads; by default of all, because it is no member any more."""

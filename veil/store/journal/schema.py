@@ -63,7 +63,7 @@ MIGRATIONS = (
     ALTER TABLE restarts ADD COLUMN end_started_s REAL NOT NULL DEFAULT 0;
     ALTER TABLE restarts ADD COLUMN end_finished_s REAL NOT NULL DEFAULT 0;
     """,
-    "CREATE TABLE single_runs (leaf BLOB PRIMARY KEY, proof BLOB NOT NULL);",
+    "CREATE TABLE single_runs (leaf BLOB PRIMARY KEY, proof BLOB NOT NULL, succeeded INTEGER NOT NULL);",
     """
     CREATE TABLE task_objects (
         namespace TEXT, task TEXT, replica INTEGER, object BLOB NOT NULL, PRIMARY KEY (namespace, task, replica));

@@ -8,17 +8,17 @@ from veil.types import Digest
 
 
 class SingleRunProofs:
-    """Keeps the encoded proof of each binding by the hash of its leaf."""
+    """Keeps the encoded proof of each binding by the hash of its leaf, and whether its replica has succeeded."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def all(self) -> list[bytes]:
-        return [proof for (proof,) in self._database.execute("SELECT proof FROM single_runs")]
+    def all(self) -> list[tuple[bytes, bool]]:
+        return [(proof, bool(well)) for proof, well in self._database.execute("SELECT proof, succeeded FROM single_runs")]
 
-    def put(self, leaf: Digest, proof: bytes) -> None:
+    def put(self, leaf: Digest, proof: bytes, *, succeeded: bool) -> None:
         with transaction(self._database) as database:
-            database.execute("INSERT OR REPLACE INTO single_runs VALUES (?, ?)", (leaf, proof))
+            database.execute("INSERT OR REPLACE INTO single_runs VALUES (?, ?, ?)", (leaf, proof, succeeded))
 
     def remove(self, leaves: Iterable[Digest]) -> None:
         with transaction(self._database) as database:

@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from veil.types import Digest
 from veil.wire.codec import Message, sha256
-from veil.wire.placement.rounds import AnyBound, Leaf, Replicas
+from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, AnyBound, Index, Leaf, Replicas
 from veil.wire.scalars import Bytes16, Bytes32
 
 HELD_MAX = 4096
@@ -33,6 +33,8 @@ class Holding(Message, frozen=True, tag="veil/holding.1"):
     """The SHA-256 of the sorted names of all that the node holds now."""
     freed: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
     """Its former replicas that run at most once, and may be placed again all the same."""
+    succeeded: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
+    """Its replicas that run at most once, and have just succeeded."""
 
 
 class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):
@@ -43,7 +45,9 @@ class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):
 
 
 class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
-    """A committee member tells the coordinator which replicas of its round have a holder that answers."""
+    """A committee member tells the coordinator which replicas of its round have a holder, or must not run again."""
 
     round: Bytes16
     replicas: Replicas
+    ended: Annotated[tuple[tuple[Index, bool], ...], Meta(max_length=REPLICAS_PER_ROUND_MAX)] = ()
+    """Those whose one run is over or lost, each with whether it has succeeded."""

@@ -204,7 +204,8 @@ class MemorySigned:
 
 
 class MemorySingleRuns(dict):
-    put = dict.__setitem__
+    def put(self, leaf, proof, *, succeeded):
+        self[leaf] = proof, succeeded
 
     def all(self):
         return list(self.values())

@@ -29,14 +29,18 @@ def leaves(world):
     return {one.leaf for node in world.nodes if node.core for one in node.journal.bindings.all()}
 
 
+def lose(world, holder):
+    """All other nodes restart, so that only their journals know anything."""
+    for node in world.nodes:
+        world.power_off(node.number)
+        if node is not holder:
+            world.start(node.number)
+
+
 @pytest.mark.parametrize(("once", "confidential"), [(True, True), (True, False), (False, True)])
 def test_it_fails_with_its_node_even_if_all_others_restart(once, confidential):
     world, key, holder = running(once=once, confidential=confidential)
-    for node in world.nodes:
-        world.power_off(node.number)
-    for node in world.nodes:
-        if node is not holder:
-            world.start(node.number)
+    lose(world, holder)
     world.until(lambda: leaves(world) or ("Failed", reasons.NODE_LOST) in shown(world, key), within_s=300)
     world.pass_s(world.settings.lease_s)
     assert bool(leaves(world)) != once
@@ -51,6 +55,22 @@ def test_an_evicted_one_is_placed_again_unless_it_has_begun(has_begun):
     world.perform(holder, holder.core.holdings.evict(key, at_once=True))
     world.until(lambda: leaves(world) - before or ("Failed", reasons.NODE_LOST) in shown(world, key), within_s=300)
     assert bool(leaves(world)) != has_begun
+
+
+def test_a_success_outlasts_its_node():
+    world, key, holder = running(parallelism=1)
+    lose(world, holder)
+    world.until(lambda: any(phase != "Pending" for phase, _ in shown(world, key)), within_s=300)
+    world.pass_s(3 * world.settings.lease_s)
+    assert (shown(world, key), leaves(world)) == ({("Succeeded", "Completed")}, set())
+
+
+def test_it_does_not_fail_while_the_committee_hears_its_node():
+    world, key, holder = running()
+    (coordinator,) = [node for node in world.nodes if key in node.core.coordinator.backlog]
+    world.cut = {(holder.number, coordinator.number)}
+    world.pass_s(5 * world.settings.lease_s)
+    assert shown(world, key) == {("Pending", reasons.HELD_ELSEWHERE)}
 
 
 def test_a_drain_lets_it_run_to_its_end():
