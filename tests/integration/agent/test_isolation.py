@@ -91,7 +91,7 @@ class Node:
                 "metadata": {"name": name, "namespace": "a"},
                 "spec": {"template": {"metadata": {"labels": {"app": name}}, "containers": []}},
             }
-            for name in ("web", "db")
+            for name in ("web", "db", "new")
         ]
         self.policies["a"] = Policies(read_policies(written, workloads, lambda name: ()))
         await self.networks.narrow()

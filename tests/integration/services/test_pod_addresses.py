@@ -13,7 +13,7 @@ import pytest
 from bench.mesh.wires import Wire
 from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import REFUSED, Company, company, reach
-from tests.integration.services.carriers import DOOR, Node
+from tests.integration.services.carriers import DOOR, PORT, Node
 from veil.wire.network_policies import NamespacePolicies, ReadPolicy, RuledWorkload
 
 pytestmark = [
@@ -49,7 +49,7 @@ async def nodes(lan: Company, tmp_path: Path) -> AsyncIterator[list[Node]]:
 
 def heard(end: Wire, address: str) -> bytes:
     """Ends its own side at once, so that the node does not wait for a Pod to appear."""
-    with end.inside(), suppress(ConnectionError), socket.create_connection((address, UNLISTED), ENOUGH_S) as program:
+    with end.inside(), suppress(ConnectionError), socket.create_connection((address, PORT), ENOUGH_S) as program:
         with suppress(OSError):
             program.shutdown(socket.SHUT_WR)
         return program.recv(99)
@@ -70,9 +70,10 @@ async def test_an_address_leads_to_its_pod_within_the_namespace_and_its_policies
     db, cache, stranger = await far.attach("team-a", "db"), await far.attach("team-a", "cache"), await far.attach("team-b", "db")
     for name, end in (("web", web), ("db", db), ("cache", cache), ("stranger", stranger)):
         lan.answer(end, UNLISTED, name)
+        lan.answer(end, PORT, name)
     assert reach(web, DB, UNLISTED).startswith("db ")
     assert reach(db, WEB, UNLISTED).startswith("web ")
-    assert reach(far.wire, STRANGER, UNLISTED).startswith("stranger ")
+    assert reach(far.wire, STRANGER, PORT).startswith("stranger ")
     assert heard(web, STRANGER) == heard(web, UNUSED) == heard(outsider, DB) == b""
 
     with datagrams(web) as client:

@@ -274,7 +274,7 @@ def test_nothing_that_a_node_knows_of_others_ends_a_line_of_its_files() -> None:
             state = msgspec.convert(new, CarrierState)
         except msgspec.ValidationError:
             continue  # read as no state
-        if state.addresses != good.addresses or state.served[0].address != good.served[0].address:
+        if state.pod_network or state.addresses != good.addresses or state.served[0].address != good.served[0].address:
             continue  # the node's own word
         tried += 1
         for name, text in rendered(state).items():

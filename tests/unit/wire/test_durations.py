@@ -35,6 +35,7 @@ UNBOUNDED = {
     "RoundNote.steps_ms": MEASURED,
     "ServiceMeeting.until_s": MOMENT,
     "ServiceOpen.at_s": MOMENT,
+    "AddressOpen.at_s": MOMENT,
     "ServiceTicket.until_s": MOMENT,
     "Steering.min_ready_s": OWN,
     "Steering.ttl_s": OWN,
