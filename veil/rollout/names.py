@@ -12,6 +12,9 @@ from veil.types import LABEL_REPLICA as LABEL_REPLICA
 from veil.types import LABEL_WORKLOAD as LABEL_WORKLOAD
 from veil.types import TEMPLATE_GENERATION as TEMPLATE_GENERATION
 
+RUNS_ON = "veil.dev/runs-on"
+"""A deleted Workload has this annotation if its replicas run until its finalizers are gone."""
+
 SUPPLIED = "veil.dev/supplied"
 """This annotation says after which generation a template got the objects that it names, if they came later."""
 
