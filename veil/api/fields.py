@@ -53,6 +53,11 @@ def check_fields(kind: Kind, selector: str) -> None:
             raise InvalidInput(f"field label not supported: {field}{likely}", hint=f"of {kind.resource.plural}")
 
 
+def as_served(kind: Kind, selector: str) -> str:
+    """Returns ``selector`` with the names that objects have: Kubernetes selects Jobs by another."""
+    return selector.replace("status.successful", "status.succeeded") if kind.resource == names.JOBS else selector
+
+
 def _is_known(kind: Kind, field: str) -> bool:
     if field in (*_METADATA, *_OF_VIEWS.get(kind.resource, ())):
         return True

@@ -22,10 +22,11 @@ from veil.api.backups import check_rules, record_rules
 from veil.api.changes import check_change, check_unread_claims, is_unchecked
 from veil.api.field_managers import VEIL, noted
 from veil.api.field_managers import apply as apply_fields
-from veil.api.fields import check_fields
+from veil.api.fields import as_served, check_fields
 from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
+from veil.api.kubernetes.job_labels import without_uid_labels
 from veil.api.kubernetes.metadata import changed_notes, merged
 from veil.api.kubernetes.task_labels import task_filter
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
@@ -63,6 +64,8 @@ GENERATED_NAME_TRIES = 8
 
 _BY_NAME = re.compile(r"(?:^|,)metadata\.name==?([^,=]+)")
 """A field selector that wants one object, and its name."""
+
+_VERSION = re.compile(r"[0-9]{1,18}")
 
 _SERVERS_METADATA = ("uid", "creationTimestamp", "deletionTimestamp", "generation", "name", "namespace", "resourceVersion")
 
@@ -128,10 +131,15 @@ class Verbs:
         self, caller: Caller, namespace: str, shown: set[tuple[str, str]], query: Mapping[str, str]
     ) -> list[Obj]:
         """Programs list a Pod as soon as they have created it."""
-        match = selector(labels=query.get("labelSelector", ""), fields=query.get("fieldSelector", ""))
+        match = _selector_in(query)
         written = (one for one in self._store.list("Workload", namespace or None) if is_shown(BARE_POD, one))
         rest = (one for one in written if (one["metadata"]["namespace"], one["metadata"]["name"]) not in shown)
         return list(filter(match, (served(caller, BARE_POD, one, self._store) for one in rest if caller.visible(one))))
+
+    def single_pod_matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
+        """Returns a test of whether the Workload of a single Pod without an Instance belongs to a watch of pods."""
+        is_meant, match = selector(namespace=target.namespace, name=target.name), _selector_in(query)
+        return lambda obj: is_meant(obj) and caller.visible(obj) and match(served(caller, BARE_POD, obj, self._store))
 
     def listed(self, caller: Caller, kind: Kind, obj: Obj, query: Mapping[str, str]) -> Obj:
         """Returns a stored object as a list or watch shows it.
@@ -147,7 +155,7 @@ class Verbs:
 
         Fields are those that its reader sees, and labels of a view, too.
         """
-        labels, fields = query.get("labelSelector", ""), query.get("fieldSelector", "")
+        labels, fields = query.get("labelSelector", ""), as_served(target.kind, query.get("fieldSelector", ""))
         check_fields(target.kind, fields)
         of_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
 
@@ -327,12 +335,9 @@ class Verbs:
         kind, status_only = target.kind, target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
         _require_kind(live, options)
+        new = without_uid_labels(new, live) if kind.stored == "Workload" else new
         metadata = new["metadata"]
-        wanted = metadata.get("resourceVersion")
-        known = {live["metadata"]["resourceVersion"]}
-        if kind == BARE_POD and (instance := self.instance_of(target)) is not None and following(instance, live) == instance:
-            known.add(instance["metadata"]["resourceVersion"])
-        if wanted and wanted not in known:
+        if (wanted := metadata.get("resourceVersion")) and not self._is_current(target, live, str(wanted)):
             raise Conflict(
                 f'Operation cannot be fulfilled on {kind.resource.qualified} "{target.name}": the object has been modified; '
                 "please apply your changes to the latest version and try again"
@@ -352,6 +357,15 @@ class Verbs:
                 new.pop("status")
         by_hand = not (applies or status_only or caller.controllers)
         return await self._write(caller, kind, live, new, options, by_hand=by_hand, status_only=status_only)
+
+    def _is_current(self, target: RequestTarget, live: Obj, version: str) -> bool:
+        """A single Pod is also shown with the version of its Instance, and with that of the Instance's deletion."""
+        own: str = live["metadata"]["resourceVersion"]
+        if version == own or target.kind != BARE_POD:
+            return version == own
+        if (instance := self.instance_of(target)) is not None:
+            return following(instance, live) == instance and version == instance["metadata"]["resourceVersion"]
+        return is_waiting(live) and bool(_VERSION.fullmatch(version)) and int(own) < int(version) <= self._store.resource_version
 
     async def _cordon(self, caller: Caller, kind: Kind, live: Obj, new: Obj, options: Options) -> Written:
         """Of a Node its users change one thing."""
@@ -577,6 +591,10 @@ def _compares(sent: object) -> bool:
         )
     metadata = sent.get("metadata") if isinstance(sent, dict) else None
     return isinstance(metadata, dict) and bool(metadata.get("resourceVersion"))
+
+
+def _selector_in(query: Mapping[str, str]) -> Match:
+    return selector(labels=query.get("labelSelector", ""), fields=query.get("fieldSelector", ""))
 
 
 def _renamed(obj: Obj, name: str) -> Obj:

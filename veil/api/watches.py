@@ -17,6 +17,7 @@ import msgspec
 from aiohttp import web
 
 from veil.api.kinds import POD, Kind
+from veil.api.kubernetes.held_pods import HeldPods
 from veil.api.status import status_of
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
@@ -66,7 +67,9 @@ class Watch:
         *,
         concerned: Match,
         identity: Callable[[Obj], str] = lambda obj: "",
+        held: HeldPods | None = None,
     ) -> None:
+        self._held = held
         self._store = store
         self._kind = kind
         self._match = match
@@ -87,7 +90,7 @@ class Watch:
         try:
             since = self._store.resource_version if not self._since else self._since
             first = self._first(since)
-            events = self._store.watch(self._kind.stored, since)
+            events = self._store.watch(self._kind.stored, since, also="Workload" if self._held else "")
             if first:
                 yield first
             async for line in self._follow(partial(self._next_line, events, is_news), closing, reset, since):
@@ -106,6 +109,8 @@ class Watch:
             if matches and (not self._since or self._kind == POD):
                 shown = self._shown(obj)
                 chunks += [_line("ADDED", shown)] if not self._since else []
+        if self._held:
+            chunks += [_line("ADDED", shown) for shown in self._held.begin() if not self._since]
         if self._initial_end:
             chunks.append(self._bookmark(since, {"annotations": {"k8s.io/initial-events-end": "true"}}))
         return b"".join(chunks)
@@ -145,12 +150,19 @@ class Watch:
     def _event(self, event: WatchEvent, is_news: IsNews | None) -> bytes:
         """The line of an event; an object that stopped to match is reported as deleted, one that began to, as added."""
         key, obj = _key(event.object), event.object
+        if self._held and obj["kind"] == "Workload":
+            return _line(*change) if (change := self._held.change(event)) else b""
         if key not in self._seen and not self._concerned(obj):
             return b""
+        if self._held and event.type == "MODIFIED" and self._held.outlasts(obj):
+            return b""  # the Instance has lost the Pod's name by now, and the event of its deletion follows
         before = self._seen.get(key, event.before)
         matches = self._match(obj)
         if event.type == "DELETED":
             self._seen.pop(key, None)
+            if self._held and (pod := self._held.after(obj)):
+                self._renamed.pop(key, None)
+                return _line("MODIFIED" if before is not None else "ADDED", pod)
             return _line("DELETED", self._last(obj)) if before is not None or matches else b""
         self._seen[key] = obj if matches else None
         if not matches:

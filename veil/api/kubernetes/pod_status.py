@@ -101,6 +101,7 @@ class PodStatus:
         return next((one.get("lastTransitionTime", "") for one in self.status.get("conditions") or () if one["type"] == kind), "")
 
     def _conditions(self) -> Iterator[Obj]:
+        """Veil's own come last: programs judge by the first that is false and has a message."""
         ready = bool(self.status.get("ready"))
         unready = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}.get(self._phase, "ContainersNotReady")
         if self._is_placed or self._reason not in _BEING_PLACED:
@@ -108,12 +109,12 @@ class PodStatus:
         if self._is_placed:
             yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed")
             yield self._condition("ContainersReady", unready, holds=ready, like="Ready")
-        yield from (one for one in self.status.get("conditions") or () if one.get("type") != "Ready")
         yield self._condition("Ready", unready, holds=ready, like="Ready")
+        yield from (one for one in self.status.get("conditions") or () if one.get("type") != "Ready")
 
     def _condition(self, kind: str, otherwise: str, *, holds: bool, like: str) -> Obj:
         """It has the time of the Instance's condition ``like``."""
-        said = {"reason": ""} if holds else {"reason": otherwise, "message": self._words}
+        said = {"reason": "" if holds else otherwise} | ({} if holds or self._phase == "Succeeded" else {"message": self._words})
         return {"type": kind, "status": str(holds), **said} | ({"lastTransitionTime": at} if (at := self._since(like)) else {})
 
     def _container(self, container: Obj, *, is_init: bool) -> Obj:

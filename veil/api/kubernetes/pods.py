@@ -2,6 +2,7 @@
 
 import uuid
 
+from veil.api.kubernetes.job_labels import uid_labels
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
 from veil.manifest.fates.messages import fields_of
 from veil.manifest.kubernetes import deployments
@@ -30,6 +31,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None) -> Obj
         **({"runtimeClassName": name} if (name := class_of(template)) else {}),
     }
     metadata = _metadata(instance, template) | (_owners(ran, revision) if template else {})
+    metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
     shown = PodStatus(metadata["uid"], spec, status).shown()
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": shown}
 

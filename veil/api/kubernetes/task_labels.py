@@ -1,5 +1,6 @@
 """Programs look for one task among thousands by its labels. These are judged without making a Pod of each."""
 
+from veil.api.kubernetes.job_labels import uid_labels
 from veil.manifest.pod_labels import given_labels
 from veil.manifest.task_pools import is_task
 from veil.manifest.values.selectors import Match, by_labels
@@ -20,6 +21,6 @@ def task_filter(selector: str, store: ObjectStore) -> Match:
             return True
         template = task["spec"]["template"]
         written = template.get("metadata", {}).get("labels", {})
-        return match(metadata["labels"] | written | given_labels(template, spec["workload"], spec["replica"]))
+        return match(uid_labels(task) | metadata["labels"] | written | given_labels(template, spec["workload"], spec["replica"]))
 
     return may_match

@@ -11,13 +11,14 @@ from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.kubernetes.core_nodes import core_node
 from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.endpoints import endpoint_slice, endpoints
+from veil.api.kubernetes.job_labels import with_uid_labels
 from veil.api.kubernetes.pods import identity, is_deleted, pod
 from veil.api.ports import Caller
-from veil.client.kinds import CONTROLLERREVISIONS, CORE_NODES, ENDPOINTS, ENDPOINTSLICES, PODS, REPLICASETS
+from veil.client.kinds import CONTROLLERREVISIONS, CORE_NODES, ENDPOINTS, ENDPOINTSLICES, JOBS, PODS, REPLICASETS
 from veil.errors import InvalidInput
 from veil.manifest.ending import ended
 from veil.manifest.git_sources import masked
-from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
+from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, jobs, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
 from veil.manifest.task_pools import is_pool
@@ -53,6 +54,8 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
     if kind is BARE_POD and obj["metadata"].get("deletionTimestamp") and not desired_of(obj).replicas:
         return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed", "veilStatus": "Terminating"}}
+    if kind.resource == JOBS:  # programs read a status as soon as they have created it
+        return with_defaults(with_uid_labels(jobs.job_of({"status": {}} | obj), obj))
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:

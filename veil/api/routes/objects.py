@@ -12,6 +12,7 @@ from veil.api.access.actions import OBJECTS_ROUTE, action_on
 from veil.api.access.guests import Guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
+from veil.api.kubernetes.held_pods import HeldPods
 from veil.api.kubernetes.tables import table
 from veil.api.kubernetes.views import identity_of, served
 from veil.api.orphans import asks_to_orphan
@@ -89,8 +90,8 @@ class ObjectRoutes:
         if is_true(query.get("watch", "")):
             show = self._shower(request, target.kind)
             match, concerned = self._verbs.matcher(self._caller, target, query), self._verbs.concerned(target, query)
-            identity = partial(identity_of, target.kind)
-            watch = watches.Watch(self._sources.store, target.kind, match, show, query, concerned=concerned, identity=identity)
+            store, identity, held = self._sources.store, partial(identity_of, target.kind), self._held_pods(request, target)
+            watch = watches.Watch(store, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
             return await watches.respond(request, watch, self._backend.closing, self._backend.reset.next)
         if target.name:
             obj = self._verbs.read(self._caller, target)
@@ -108,6 +109,12 @@ class ObjectRoutes:
         listed = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": metadata, "items": items}
         return reply(listed)
 
+    def _held_pods(self, request: web.Request, target: RequestTarget) -> HeldPods | None:
+        if target.kind != POD:
+            return None
+        store, match = self._sources.store, self._verbs.single_pod_matcher(self._caller, target, request.query)
+        return HeldPods(store, match, lambda obj: self._rendered(request, POD, served(self._caller, BARE_POD, obj, store)))
+
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
         options, asked = options_of(request), await body_of(request)
         asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
@@ -121,7 +128,8 @@ class ObjectRoutes:
             last = await self._delete_one(target, options, asked)
             if target.kind.restarts:
                 return reply(last)
-            if target.kind.anchored and is_waiting(last) and self._caller.may(action_on(target, "get")):
+            is_expected = target.kind == BARE_POD or (target.kind.anchored and is_waiting(last))  # typed clients read a Pod
+            if is_expected and self._caller.may(action_on(target, "get")):
                 return reply(served(self._caller, target.kind, last, self._sources.store))
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):

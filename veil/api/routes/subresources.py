@@ -6,10 +6,13 @@ from functools import partial
 from aiohttp import web
 
 from veil.api.access import rights
+from veil.api.access.actions import action_on
+from veil.api.kinds import POD
 from veil.api.kubernetes.scales import change_of, scale_of
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import SUCCESS, not_allowed, reply
 from veil.api.routes.requests import body_of, media_type, object_in, options_of
+from veil.api.status import Rejected
 from veil.api.streams import execs, forwards, logs
 from veil.api.streams.attach import attach
 from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
@@ -53,6 +56,8 @@ class Subresources:
 
     async def _log(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         rights.check_asks(self._caller, target.subresource)
+        if target.kind == POD and _is_unplaced(self._verbs.read(self._caller, target)):
+            raise Rejected(400, "BadRequest", f'pod "{target.name}" is waiting to start: `veil why` says what it waits for')
         instance = self._instance(target)
         pieces = logs.open_logs(self._sources.logs, instance, request.query, self._sources.clock)
         return await logs.respond(request, pieces, self._backend.closing, lambda: self._caller.visible(instance))
@@ -85,7 +90,8 @@ class Subresources:
             )
         begin = partial(execs.run, self._sources.execs, instance, user)
         if target.subresource == "attach":
-            begin = partial(attach, self._sources.logs, instance)
+            reads_log = self._caller.may(action_on(replace(target, subresource="log"), "get"))
+            begin = partial(attach, self._sources.logs, instance, self._verbs.read(self._caller, target), reads_log=reads_log)
         return await execs.respond(request, begin, self._backend.closing, lambda: self._caller.visible(instance))
 
     async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:
@@ -138,3 +144,8 @@ class Subresources:
             wanted = patched(media_type(request), shown, await body_of(request), strategic=strategic)
         written = await self._verbs.patch(self._caller, target, MERGE, change_of(wanted), options_of(request))
         return reply(scale_of(written.object))
+
+
+def _is_unplaced(pod: Obj) -> bool:
+    """Programs take a 404 for the end of such a pod."""
+    return pod["status"]["phase"] == "Pending" and "containerStatuses" not in pod["status"]

@@ -10,11 +10,18 @@ from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
 
 
-async def attach(source: LogSource, instance: Obj, query: Query) -> ExecSession:
-    """Returns a session that follows the container's log. Raises InvalidInput if the client sends input: the program has none."""
-    if is_true(query.get("stdin", "")):
+async def attach(source: LogSource, instance: Obj, pod: Obj, query: Query, *, reads_log: bool) -> ExecSession:
+    """Returns a session that follows the container's log. Raises InvalidInput if the client sends input: the program has none.
+
+    `kubectl run -i` writes ``stdinOnce``, and was warned of that. After a refusal it would not follow, so a caller who
+    ``reads_log`` gets all of it.
+    """
+    name = query.get("container", "")
+    meant = (one for one in pod["spec"].get("containers", ()) if name in ("", one["name"]))
+    is_awaited = reads_log and any(one.get("stdinOnce") for one in meant)
+    if is_true(query.get("stdin", "")) and not is_awaited:
         raise InvalidInput("its containers have no standard input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
-    return AttachSession(source.logs(instance, LogOptions(container=query.get("container", ""), follow=True, tail_lines=0)))
+    return AttachSession(source.logs(instance, LogOptions(container=name, follow=True, tail_lines=None if is_awaited else 0)))
 
 
 class AttachSession:

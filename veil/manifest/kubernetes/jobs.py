@@ -23,6 +23,12 @@ KIND = "Job"
 BACKOFF_LIMIT_DEFAULT = 6
 """This is Kubernetes' default."""
 
+_OUT_OF_TRIES = "BackoffLimitExceeded"
+_SUSPENDED = {"type": "Suspended", "status": "True", "reason": "JobSuspended"}
+
+_STRAY = (("parallelism", 1), ("completions", 1))
+"""Prefect's worker writes these defaults of a Job into its pod, where Kubernetes drops them."""
+
 _OPTIONAL = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
 
 OF_TEMPLATE = ("backoffLimit", *_OPTIONAL)
@@ -59,6 +65,7 @@ def _ours(spec: Obj) -> None:
     own = {"backoffLimit": spec.pop("backoffLimit", BACKOFF_LIMIT_DEFAULT)}
     own |= {name: spec.pop(name, None) for name in _OPTIONAL}
     if isinstance(spec.get("template"), dict):
+        spec["template"] = {name: value for name, value in spec["template"].items() if (name, value) not in _STRAY}
         spec["template"] |= {name: value for name, value in own.items() if value is not None}
 
 
@@ -90,12 +97,17 @@ def status_of(workload: Obj) -> Obj:
     status, record = workload["status"] or {}, ended(workload)
     found = [one for one in status.get("conditions") or () if one["type"] in ("Complete", "Failed") and one["status"] == "True"]
     shown: Obj = {name: status[name] for name in ("active", "succeeded", "failed") if name in status}
-    shown |= {"conditions": found} if found else {}
+    spec = workload.get("spec") or {}
+    template = spec.get("template") or {}
+    if template.get("restartPolicy") == "Never" and any(one.get("reason") == _OUT_OF_TRIES for one in found):
+        shown["failed"] = max(shown.get("failed", 0), template.get("backoffLimit", 0) + 1)  # programs compare these two
+    if conditions := found or ([_SUSPENDED] if spec.get("paused") else []):
+        shown["conditions"] = conditions
     if "creationTimestamp" in workload["metadata"]:
         shown["startTime"] = workload["metadata"]["creationTimestamp"]
     if record is not None and any(one["type"] == "Complete" for one in found):
         shown["completionTime"] = rfc3339(record.at_s)
-    shown["veilStatus"] = found[0]["type"] if found else "Suspended" if (workload.get("spec") or {}).get("paused") else "Running"
+    shown["veilStatus"] = conditions[0]["type"] if conditions else "Running"
     return shown
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from veil.manifest import schemas
+from veil.manifest.kubernetes import stand_ins
 from veil.manifest.kubernetes.node_affinity import REQUIRED
 from veil.manifest.kubernetes.pod_placement import unmet
 from veil.manifest.kubernetes.pods import (
@@ -202,6 +203,10 @@ class PodOwner(NamedTuple):
                 yield (*where, "resources"), f"{whole} another amount of {' and '.join(other)}"
             if written.get("ports"):
                 yield (*where, "ports"), "is ignored: only a container that keeps running has ports"
+        for kind in ("initContainers", "containers"):
+            for index, container in enumerate(template.get(kind) or ()):
+                if stand_ins.asks_for_uid(kept.containers.get(container["name"], {}).get(stand_ins.KEPT)):
+                    yield ("spec", "template", "spec", kind, index, "env"), f"gets the pod's name for {stand_ins.UID}"
         for below, why in unmet(kept.pod, self.pods_of(workload)):
             yield ("spec", "template", "spec", *below), f"is ignored: {why}"
 

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 
 from veil.manifest.fates.fields import ignored_in
+from veil.manifest.kubernetes import stand_ins
 from veil.manifest.kubernetes.dataset_volumes import CSI_SCHEMA, from_csi, named_plainly, shown_volume
 from veil.manifest.kubernetes.pod_placement import PLACING, apart_of, placement_of, shown
 from veil.manifest.kubernetes.spreading import CONSTRAINTS, KEYS, OwnPods
@@ -136,6 +137,9 @@ def _container(container: Obj, kept: IgnoredFields, *, is_first: bool) -> Obj:
         new |= (ours := _our_context(context))
         if _shown_context(ours) != {_CONTEXT: context}:
             ignored_here[_CONTEXT] = context
+    if isinstance(new.get("env"), list):
+        new["env"], asked = stand_ins.replaced(new["env"], kept.pod)
+        ignored_here |= {stand_ins.KEPT: asked} if asked else {}
     if ignored_here and isinstance(container.get("name"), str):
         kept.containers[container["name"]] = ignored_here
     return new
@@ -165,18 +169,20 @@ def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> 
     pod = {**template, **{name: value for name, value in kept.pod.items() if name not in PLACING}}
     for kind in ("containers", "initContainers"):
         if kind in pod:
-            pod[kind] = [_shown_container(container, kept.containers.get(container["name"], {})) for container in pod[kind]]
+            pod[kind] = [_shown_container(one, kept.containers.get(one["name"], {}), kept.pod) for one in pod[kind]]
     if "volumes" in pod:
         pod["volumes"] = [shown_volume(volume, kept.datasets) for volume in pod["volumes"]]
     return pod | shown(placement, own, kept.pod, wishes=bool(kept.wishes.get("apart")))
 
 
-def _shown_container(container: Obj, kept: Obj) -> Obj:
+def _shown_container(container: Obj, kept: Obj, of_pod: Obj) -> Obj:
     """The securityContext has its author's spelling for as long as that means what is stored."""
     new, kept = dict(container), dict(kept)
     context, written = _shown_context(taken(new, (_CONTEXT, _READ_ONLY))), kept.pop(_CONTEXT, None)
     if isinstance(written, dict) and _shown_context(_our_context(written)) == context:
         context = {_CONTEXT: written}
+    if (asked := kept.pop(stand_ins.KEPT, None)) and "env" in new:
+        new["env"] = stand_ins.restored(new["env"], asked, of_pod)
     return kept | new | context
 
 

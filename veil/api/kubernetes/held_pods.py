@@ -1,0 +1,59 @@
+"""A finalizer holds a deleted single Pod for longer than its Instance lasts. A watch of pods then follows its Workload."""
+
+from collections.abc import Callable
+
+from veil.api.kubernetes import pod_names
+from veil.manifest.kubernetes import bare_pods
+from veil.manifest.values.selectors import Match
+from veil.objects.metadata.finalizers import is_waiting
+from veil.rollout.pod_identity import SINGLE_POD
+from veil.store.objects import ObjectStore, WatchEvent
+from veil.types import Obj
+
+
+class HeldPods:
+    """Knows which of them one watch's client has. ``match`` and ``show`` take their Workloads."""
+
+    def __init__(self, store: ObjectStore, match: Match, show: Callable[[Obj], Obj]) -> None:
+        self._store = store
+        self._match = match
+        self._show = show
+        self._began_rv = 0
+        self._uids: set[str] = set()
+
+    def begin(self) -> list[Obj]:
+        """Returns those that are there already, as they are sent."""
+        found = list(filter(self._is_held, self._store.list("Workload")))
+        self._began_rv, self._uids = self._store.resource_version, {one["metadata"]["uid"] for one in found}
+        return list(map(self._show, found))
+
+    def outlasts(self, instance: Obj) -> Obj | None:
+        """Returns the Workload of the Instance's Pod, if only that is left."""
+        metadata = instance["metadata"]
+        uid = (metadata.get("annotations") or {}).get(SINGLE_POD)
+        pod = self._store.find("Workload", metadata["namespace"], instance["spec"]["workload"]) if uid else None
+        return pod if pod is not None and pod["metadata"]["uid"] == uid and self._is_held(pod) else None
+
+    def after(self, instance: Obj) -> Obj | None:
+        """Returns the Pod that outlasts a deleted Instance, with the version of that deletion."""
+        if (pod := self.outlasts(instance)) is None:
+            return None
+        self._uids.add(pod["metadata"]["uid"])
+        return self._show(pod | {"metadata": pod["metadata"] | {"resourceVersion": instance["metadata"]["resourceVersion"]}})
+
+    def change(self, event: WatchEvent) -> tuple[str, Obj] | None:
+        """Returns the type and the object that a Workload's event is sent as."""
+        uid = event.object["metadata"]["uid"]
+        if event.rv <= self._began_rv and event.before is not None and self._is_held(event.before):
+            self._uids.add(uid)  # the client has it from a list, or from its last watch
+        if uid not in self._uids:
+            return None
+        if event.type != "DELETED" and self._match(event.object):
+            return "MODIFIED", self._show(event.object)
+        self._uids.remove(uid)
+        return "DELETED", self._show(event.object)
+
+    def _is_held(self, pod: Obj) -> bool:
+        if not is_waiting(pod) or not bare_pods.holds(pod):
+            return False
+        return pod_names.called(self._store, pod["metadata"]["namespace"], pod["metadata"]["name"]) is None and self._match(pod)
