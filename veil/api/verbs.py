@@ -42,6 +42,7 @@ from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
+from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
@@ -177,7 +178,10 @@ class Verbs:
         """Returns a test of whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has
         changed since.
         """
-        match = selector(namespace=target.namespace, name=target.name, fields=lasting(query.get("fieldSelector", "")))
+        fields = lasting(query.get("fieldSelector", ""))
+        if target.kind.resource == PODS:
+            fields = _BY_NAME.sub(lambda found: found[0].removesuffix(found[1]) + workload_name(found[1]), fields)
+        match = selector(namespace=target.namespace, name=target.name, fields=fields)
         if target.kind.resource == PODS:
             return lambda obj: match(obj) or any(match(_renamed(obj, name)) for name in pod_names.possible(obj))
         return lambda obj: match(obj) and is_shown(target.kind, obj)
@@ -185,7 +189,7 @@ class Verbs:
     def _is_called(self, caller: Caller, kind: Kind, instance: Obj, match: Match) -> bool:
         """Whether its pod is selected by any name by which it can be read."""
         shown = served(caller, kind, instance, self._store)
-        names = (instance["metadata"]["name"], *pod_names.others(self._store, instance))
+        names = (shown["metadata"]["name"], instance["metadata"]["name"], *pod_names.others(self._store, instance))
         return any(match(_renamed(shown, name)) for name in names)
 
     def _live(self, caller: Caller, target: RequestTarget) -> Obj:

@@ -6,6 +6,7 @@ from veil.api.kinds import KINDS
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.pods import identity
 from veil.errors import FieldError, ManifestInvalid
+from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.manifest.values import patches
 from veil.objects.assemble import with_own_annotations
 from veil.objects.metadata.finalizers import finalizers_of, of_programs
@@ -36,6 +37,7 @@ def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> ObjectNotes
 def _owner(reference: Obj, namespace: str, store: ObjectStore) -> Owner | None:
     """A ReplicaSet and a workload's Pod have their uids only on this node, so their Workload stands for them."""
     kind, name, uid = str(reference.get("kind")), str(reference.get("name")), uid_in(reference)
+    name = workload_name(name) if kind == "Pod" else name
     found = store.find(_STORED_AS.get(kind, ""), namespace, name) if namespace else None
     if found is None or found["metadata"]["uid"] != uid:
         part = store.find("Revision" if kind == "ReplicaSet" else "Instance", namespace, name)

@@ -28,6 +28,7 @@ from veil.client.answers import warning_header
 from veil.client.kinds import PODS
 from veil.client.requests import APPLY
 from veil.errors import InvalidInput
+from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.objects.metadata.finalizers import is_waiting
 from veil.types import Obj
 
@@ -78,6 +79,7 @@ class ObjectRoutes:
 
     def _meant(self, request: web.Request, target: RequestTarget) -> RequestTarget:
         """Pods are only shown, but for those that nobody owns: people write them."""
+        target = replace(target, name=workload_name(target.name)) if target.kind == POD else target
         if target.kind != POD or request.method == "GET" or target.subresource:
             return target
         is_new = request.method == "POST" or (request.method == "PATCH" and media_type(request) == APPLY)
@@ -142,7 +144,7 @@ class ObjectRoutes:
     async def _delete_one(self, target: RequestTarget, options: Options, asked: Obj) -> Obj:
         """Gives back the object as it was. A pod begins anew, but for one that nobody owns."""
         if target.kind == POD:
-            target = self._verbs.bare_pod(target) or target
+            target = self._verbs.bare_pod(replace(target, name=workload_name(target.name))) or target
         preconditions = asked.get("preconditions") or {}
         if not target.kind.restarts:
             return await self._verbs.delete(self._caller, target, options, preconditions)

@@ -1,5 +1,6 @@
 """A Pod without an owner, as `kubectl run` makes one, is a Workload with one replica, which has the workload's own name."""
 
+import hashlib
 from collections.abc import Iterator
 from typing import Any
 
@@ -11,10 +12,14 @@ from veil.manifest.kubernetes.pods import OWN_NAME, described, is_bare, template
 from veil.manifest.kubernetes.spreading import CONSTRAINTS
 from veil.manifest.schemas import Schema
 from veil.manifest.values.located import Path
+from veil.manifest.values.selectors import dig
 from veil.types import Obj
+from veil.wire.names import NAME_MAX_CHARS, is_name_of
 
 VERSION = "v1"
 KIND = "Pod"
+
+_DIGEST_CHARS = 10
 
 OWNER = PodOwner(VERSION, KIND, ignored={}, kept=(), unspread="Veil keeps only the pods of one workload apart: use a Deployment")
 
@@ -29,7 +34,21 @@ def workload_of(pod: Obj) -> Obj:
     if not isinstance(pod.get("spec"), dict):
         return OWNER.workload_of(pod, _ours)
     metadata = pod.get("metadata")
-    return OWNER.workload_of({**pod, "spec": {"template": {"metadata": _of_template(metadata, pod), "spec": pod["spec"]}}}, _ours)
+    template = {"metadata": _of_template(metadata, pod), "spec": pod["spec"]}
+    new, name = OWNER.workload_of({**pod, "spec": {"template": template}}, _ours), dig(metadata, ["name"])
+    if not isinstance(name, str) or workload_name(name) == name or not isinstance(new["metadata"].get("annotations"), dict):
+        return new
+    kept = OWNER.noted(new)
+    kept.metadata["name"] = name
+    return OWNER.with_note(new | {"metadata": new["metadata"] | {"name": workload_name(name)}}, kept)
+
+
+def workload_name(name: str) -> str:
+    """Returns the name of a Pod's Workload. Nodes accept none with dots, so such a Pod's has dashes and a digest."""
+    if "." not in name or not is_name_of("ConfigMap", name):  # Kubernetes has one rule for both kinds
+        return name
+    start = name.replace(".", "-")[: NAME_MAX_CHARS - _DIGEST_CHARS - 1]
+    return f"{start}-{hashlib.sha256(name.encode()).hexdigest()[:_DIGEST_CHARS]}"
 
 
 def _of_template(metadata: object, pod: Obj) -> Obj:
@@ -101,6 +120,8 @@ def pod_of(workload: Obj) -> Obj:
     shown = OWNER.shown(workload, lambda spec, labels, kept: None)
     template = shown["spec"].get("template") or {"spec": {}}
     spec = {name: value for name, value in template["spec"].items() if name != "identity"}
+    if isinstance(name := dig(template, ["metadata", "name"]), str) and workload_name(name) == shown["metadata"]["name"]:
+        shown["metadata"]["name"] = name
     return {**shown, "spec": spec, "status": {"phase": "Pending"}}
 
 

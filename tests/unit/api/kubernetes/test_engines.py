@@ -7,6 +7,7 @@ import pytest
 
 from tests.doubles.api import FakeLogs, FakeNode, an_instance
 from tests.doubles.waiting import ENOUGH_S
+from veil.api.kubernetes.metadata import changed_notes
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.api.streams.attach import attach
 from veil.client.answers import Change
@@ -180,3 +181,23 @@ async def test_later_watches_have_a_held_pod_if_they_select_it(served: FakeNode)
         await heard(client.watch(PODS, "default", since=version, labels="veil.dev/workload=hello"), "ADDED", "hello-1-0")
         served.store.put(an_instance() | {"metadata": {"name": "far-1-0", "namespace": "far"}})
         await heard(client.watch(PODS, "far", since=version), "ADDED", "far-1-0")
+
+
+@pytest.mark.parametrize("name", ["parsl.kube.0b0f9ba7", "a." * 126 + "a"], ids=["short", "longest"])
+async def test_a_pod_s_name_may_have_dots(served: FakeNode, name: str) -> None:
+    """Parsl."""
+    async with served.client() as client:
+        made = await client.create(PODS, a_pod() | {"metadata": {"name": name}}, "default")
+        (workload,) = served.store.list("Workload")
+        served.store.put(new_instance(workload, 1, 0))
+        changes = client.watch(PODS, "default", since=made["metadata"]["resourceVersion"], fields=f"metadata.name={name}")
+        await heard(changes, "ADDED", name)
+        await client.patch(PODS, name, {"metadata": {"labels": {"a": "b"}}}, "default")
+        assert (await client.get(PODS, name, "default"))["metadata"]["name"] == made["metadata"]["name"] == name
+        assert names(await client.list(PODS, "default", labels="a=b")) == [name]
+        owned = {"namespace": "default", "ownerReferences": [{"kind": "Pod", "name": name, "uid": made["metadata"]["uid"]}]}
+        notes = changed_notes({"metadata": owned}, None, served.store)
+        assert notes is not None
+        assert [one.name for one in notes.owners.values()] == [workload["metadata"]["name"]]
+        await client.send(Call(method="DELETE", path=PODS.path("default")))
+    assert not served.store.list("Workload")
