@@ -91,6 +91,8 @@ FREE = {
     "ExecOutput.error": COMPARED,
     "ExecOutput.hint": PEOPLE,
     "ExecOutput.message": PEOPLE,
+    "HostedTask.containers": COMPARED,
+    "HostedTask.datasets": COMPARED,
     "InstanceStatus.message": PEOPLE,
     "InstanceStatus.reason": PEOPLE,
     "LogOpen.container": COMPARED,
@@ -274,7 +276,7 @@ def test_nothing_that_a_node_knows_of_others_ends_a_line_of_its_files() -> None:
             state = msgspec.convert(new, CarrierState)
         except msgspec.ValidationError:
             continue  # read as no state
-        if state.addresses != good.addresses or state.served[0].address != good.served[0].address:
+        if state.pod_network or state.addresses != good.addresses or state.served[0].address != good.served[0].address:
             continue  # the node's own word
         tried += 1
         for name, text in rendered(state).items():

@@ -6,8 +6,8 @@ from veil.api.ports import ObjectWriter
 from veil.channel.remarks import remark
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.kubernetes.task_pools import POOL, is_task
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.task_pools import POOL, is_task
 from veil.node.tasks.matching import Shape, obstacle, selects
 from veil.node.tasks.records import name_of
 from veil.node.tasks.runs import born
@@ -115,7 +115,7 @@ class TaskWriter:
     def _obstacle(self, pool: Shape, wanted: Admitted) -> str:
         parts = wanted.parts
         if not self._node.acts(parts.namespace):
-            return "only the first node in the namespace's homePeers runs tasks"
+            return "only the first node in the namespace's homePeers runs tasks, if its operator may write workloads there"
         if parts.notes is not None and parts.notes.owners:
             return "it has an owner, whose deletion every home node has to follow"
         assert parts.resources is not None
