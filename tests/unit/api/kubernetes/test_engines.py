@@ -15,7 +15,7 @@ from veil.client.kinds import JOBS, PODS
 from veil.client.requests import Call
 from veil.errors import Conflict, InvalidInput, VeilError
 from veil.manifest.kubernetes import jobs
-from veil.manifest.task_pools import POOL
+from veil.manifest.kubernetes.task_pools import POOL
 from veil.rollout.instance import new_instance
 from veil.types import Obj
 
