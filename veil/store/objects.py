@@ -114,6 +114,7 @@ class ObjectStore:
         """The sorted names of each kind, until an object comes or goes."""
         self._groups: dict[str, dict[GroupOf, Groups]] = {}
         self._windows: dict[str, _Window] = {}
+        self._any_change = asyncio.Event()
         self._subscribers: dict[str, builtins.list[Callable[[WatchEvent], None]]] = {}
         self._dirty: set[Key] = set()
         self._later: asyncio.TimerHandle | None = None
@@ -185,8 +186,8 @@ class ObjectStore:
         """How many there are, in all namespaces."""
         return len(self._objects.get(kind, ()))
 
-    def watch(self, kind: str, since_rv: int) -> AsyncIterator[WatchEvent]:
-        """Every change of ``kind`` after ``since_rv``, in order, without end.
+    def watch(self, kind: str, since_rv: int, *, also: str = "") -> AsyncIterator[WatchEvent]:
+        """Every change of ``kind``, and of the kind ``also``, after ``since_rv``, in order, without end.
 
         Raises Gone, at once or (for a reader that falls behind by WATCH_WINDOW_EVENTS) later.
         """
@@ -197,7 +198,7 @@ class ObjectStore:
             )
         window = self._window(kind)
         window.after(since_rv)
-        return self._watch(window, since_rv)
+        return self._watch_both(window, self._window(also), since_rv) if also else self._watch(window, since_rv)
 
     def subscribe(self, kind: str, callback: Callable[[WatchEvent], None]) -> None:
         """Has ``callback`` (quick, raises nothing, writes nothing) called with every change of ``kind``."""
@@ -209,6 +210,15 @@ class ObjectStore:
             events = window.after(rv)
             if not events:
                 await changed.wait()
+            for event in events:
+                rv = event.rv
+                yield event
+
+    async def _watch_both(self, one: _Window, other: _Window, rv: int) -> AsyncIterator[WatchEvent]:
+        while True:
+            events = sorted(one.after(rv) + other.after(rv), key=lambda event: event.rv)
+            if not events:
+                await self._any_change.wait()
             for event in events:
                 rv = event.rv
                 yield event
@@ -273,6 +283,8 @@ class ObjectStore:
         self._dirty.add(key)
         self._flush()
         self._window(key[0]).add(event)
+        self._any_change.set()
+        self._any_change = asyncio.Event()
         for callback in self._subscribers.get(key[0], ()):
             callback(event)
 
