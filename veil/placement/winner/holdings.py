@@ -539,9 +539,9 @@ class Holdings:
 
     def _drop(self, key: ReplicaKey) -> None:
         self._table.remove(*key)
-        proof, may_run_again = self._held[key].bound, self._progress[key].is_retired or key not in self._renewals.begun
-        if proof and may_run_again and runs_once(self.local.view, key.object_id):
-            self.announcements.free(bound_of(proof).leaf)
+        binding, may_run_again = self._held[key], self._progress[key].is_retired or key not in self._renewals.begun
+        if binding.bound and may_run_again and runs_once(self.local.view, binding.object_id):
+            self.announcements.free(bound_of(binding.bound).leaf)
         self._capacity.release(key)
         self._renewals.forget(key)
         self.at_once -= {key}
