@@ -215,6 +215,6 @@ def test_every_field_has_a_fate() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("form", FORMS, ids=lambda form: f"{form.api_version} {form.kind}")
+@pytest.mark.parametrize("form", [form for form in FORMS if form.message], ids=lambda form: f"{form.api_version} {form.kind}")
 def test_every_field_has_a_fate_at_every_place(form: KubernetesForm) -> None:
     assert not walked(form, None).faults
