@@ -9,10 +9,10 @@ import pytest
 from tests.kubernetes.given import GivenNamespace, eventually
 from veil.client import requests
 from veil.client.kinds import CORE_NODES
+from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, Conflict, Forbidden, RuntimeUnavailable
 from veil.pods.kinds import CLAIMS, SECRETS
 from veil.pods.marks import OWNER_NAME
-from veil.pods.mirror import Mirror
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Obj
 

@@ -10,12 +10,12 @@ import pytest
 from tests.kubernetes.given import GivenNamespace, eventually, give_namespace
 from tests.kubernetes.rendered import rendered
 from veil.agent.machine.promises import NOTHING
+from veil.client.mirror import Mirror
 from veil.config import KubernetesSettings
 from veil.errors import Forbidden
 from veil.manifest.values.quantity import parse_cpu
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.marks import OWNER_NAME, instance_annotations, instance_labels
-from veil.pods.mirror import Mirror
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.room.amounts import together
 from veil.pods.room.capacity import HeldCapacity

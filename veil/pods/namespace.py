@@ -12,22 +12,19 @@ import msgspec
 from veil.client import requests
 from veil.client.answers import Change
 from veil.client.api import ApiClient
-from veil.client.blocking import WATCH_QUIET_MAX_S
 from veil.client.kinds import Resource
 from veil.client.kubeconfig import KubeConfig
+from veil.client.mirror import WATCH_S, Watchable
+from veil.client.service_account import ACCOUNT, pod_config
 from veil.errors import ConfigInvalid, Forbidden, NotFound, RuntimeUnavailable, Unavailable, Untrusted, VeilError
 from veil.pods.kinds import CLAIMS, CONFIG_MAPS
 from veil.pods.marks import OWNER_NAME
 from veil.types import Obj
 
-ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 FIELD_MANAGER = "veil"
 
-WATCH_S = WATCH_QUIET_MAX_S * 2 / 3
-"""The server ends a watch before the client would take its silence for a failure: a quiet kind gets no bookmarks."""
 
-
-class NamespaceObjects(Protocol):
+class NamespaceObjects(Watchable, Protocol):
     """Reads and writes the objects of one Kubernetes namespace.
 
     Methods raise RuntimeUnavailable while the API server does not serve, and Forbidden, NotFound, AlreadyExists, Conflict or
@@ -35,14 +32,6 @@ class NamespaceObjects(Protocol):
     """
 
     async def find(self, resource: Resource, name: str) -> Obj | None: ...
-
-    async def list(self, resource: Resource, *, labels: str = "") -> Obj:
-        """Returns the list document: ``items``, and the ``metadata.resourceVersion`` to watch from."""
-        ...
-
-    def watch(self, resource: Resource, *, since: str, labels: str = "") -> AsyncIterator[Change]:
-        """Yields changes and bookmarks until the server ends the watch. Raises Conflict when ``since`` is too old."""
-        ...
 
     async def create(self, resource: Resource, obj: Obj, *, dry_run: bool = False) -> Obj: ...
 
@@ -61,16 +50,12 @@ class NamespaceObjects(Protocol):
 
 def account_config(environment: Mapping[str, str] = os.environ, account: Path = ACCOUNT) -> KubeConfig:
     """Returns how this pod reaches its API server. Raises ConfigInvalid outside of a pod that has a service account."""
-    try:
-        host, port = environment["KUBERNETES_SERVICE_HOST"], environment["KUBERNETES_SERVICE_PORT"]
-        ca_pem, namespace = (account / "ca.crt").read_text(), (account / "namespace").read_text().strip()
-    except (KeyError, OSError) as error:
+    if (config := pod_config(environment, account)) is None:
         raise ConfigInvalid(
             "VEIL_RUNTIME=kubernetes: this process is not in a pod that has a service account",
             hint="install the node with the chart veil-member: docs/how-to/join-with-a-kubernetes-cluster.md",
-        ) from error
-    server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
-    return KubeConfig(server=server, ca_pem=ca_pem, token_file=account / "token", namespace=namespace)
+        )
+    return config
 
 
 class KubernetesNamespace:

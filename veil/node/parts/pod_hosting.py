@@ -6,6 +6,7 @@ from veil.agent.machine.consent import Consent
 from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import KeptData
+from veil.client.mirror import Mirror
 from veil.loops import kept_up
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
@@ -20,7 +21,6 @@ from veil.pods.guard import heartbeat
 from veil.pods.instances.agent import PodAgent
 from veil.pods.instances.starts import PodSetup
 from veil.pods.kinds import PODS, QUOTAS
-from veil.pods.mirror import Mirror
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.network.networks import PodNetworks
 from veil.pods.network.trial import NOT_ENFORCED, PUBLIC_ADDRESSES, PolicyTrial

@@ -9,11 +9,11 @@ from dataclasses import replace
 import msgspec
 
 from veil.client import requests
+from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from veil.pods.instances.views import TEMPLATE, ControllerView, InstanceView, PodView, controller_view, pod_view
 from veil.pods.kinds import CLAIMS, CONTROLLERS, PODS, SECRETS
 from veil.pods.marks import INSTANCE, PodRole, instance_of
-from veil.pods.mirror import Mirror
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.objects.controllers import switch
 from veil.pods.objects.instance import InstanceObjects

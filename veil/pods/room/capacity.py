@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from veil.agent.machine.promises import NOTHING, PromisedCapacity
+from veil.client.mirror import Mirror
 from veil.config import KubernetesSettings
-from veil.pods.mirror import Mirror
 from veil.pods.room.survey import RoomSurvey, RoomUse, survey
 from veil.types import Clock, Figures
 

@@ -10,11 +10,11 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.unit.pods.stored_namespace import StoredNamespace
 from veil.agent.machine.promises import NOTHING
+from veil.client.mirror import RETRY_MAX_S, Mirror
 from veil.config import KubernetesSettings
 from veil.errors import Forbidden
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.marks import PodRole, instance_annotations, instance_labels
-from veil.pods.mirror import RETRY_MAX_S, Mirror
 from veil.pods.room import keeper
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import ENDED_PAUSE_S, PERIOD_S, TROUBLE_S, UNSCHEDULABLE_S, PlaceholderKeeper

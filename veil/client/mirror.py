@@ -2,12 +2,14 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
+from typing import Protocol
 
+from veil.client.answers import Change
+from veil.client.blocking import WATCH_QUIET_MAX_S
 from veil.client.kinds import Resource
 from veil.errors import Conflict, VeilError
 from veil.loops import Backoff
-from veil.pods.namespace import NamespaceObjects
 from veil.types import Obj
 
 log = logging.getLogger(__name__)
@@ -15,12 +17,31 @@ log = logging.getLogger(__name__)
 RETRY_MAX_S = 5.0
 """How long a mirror may still be behind after the API server is back."""
 
+WATCH_S = WATCH_QUIET_MAX_S * 2 / 3
+"""The server ends a watch before the client would take its silence for a failure: a quiet kind gets no bookmarks."""
+
+
+class Watchable(Protocol):
+    """Lists and watches objects."""
+
+    async def list(self, resource: Resource, *, labels: str = "") -> Obj:
+        """Returns the list document: ``items``, and the ``metadata.resourceVersion`` to watch from."""
+        ...
+
+    def watch(self, resource: Resource, *, since: str, labels: str = "") -> AsyncIterator[Change]:
+        """Yields changes and bookmarks until the server ends the watch. Raises Conflict when ``since`` is too old."""
+        ...
+
 
 class Mirror:
-    """Holds the objects of ``resource`` that the selector ``labels`` chooses, by name. It is a moment behind every write."""
+    """Holds the objects of ``resource`` that the selector ``labels`` chooses. It is a moment behind every write.
 
-    def __init__(self, namespace: NamespaceObjects, resource: Resource, labels: str = "") -> None:
-        self._namespace = namespace
+    ``key`` is the field of their metadata by which it holds them.
+    """
+
+    def __init__(self, source: Watchable, resource: Resource, labels: str = "", *, key: str = "name") -> None:
+        self._source = source
+        self._key = key
         self._resource = resource
         self._labels = labels
         self._objects: dict[str, Obj] = {}
@@ -58,8 +79,8 @@ class Mirror:
             await asyncio.sleep(backoff.failed())
 
     async def _list(self) -> str:
-        found = await self._namespace.list(self._resource, labels=self._labels)
-        before, self._objects = self._objects, {obj["metadata"]["name"]: obj for obj in found["items"]}
+        found = await self._source.list(self._resource, labels=self._labels)
+        before, self._objects = self._objects, {obj["metadata"][self._key]: obj for obj in found["items"]}
         for name, obj in (before | self._objects).items():
             if before.get(name) != self._objects.get(name):
                 self._tell(obj)
@@ -67,15 +88,15 @@ class Mirror:
         return str(found["metadata"]["resourceVersion"])
 
     async def _watch(self, since: str) -> str:
-        async for change in self._namespace.watch(self._resource, since=since, labels=self._labels):
+        async for change in self._source.watch(self._resource, since=since, labels=self._labels):
             metadata = change.object["metadata"]
             since = metadata["resourceVersion"]
             if change.type == "BOOKMARK":
                 continue
             if change.type == "DELETED":
-                self._objects.pop(metadata["name"], None)
+                self._objects.pop(metadata[self._key], None)
             else:
-                self._objects[metadata["name"]] = change.object
+                self._objects[metadata[self._key]] = change.object
             self._tell(change.object)
         return since
 

@@ -1,0 +1,31 @@
+"""Names the kinds of Kubernetes that Veil's API lacks, and what the virtual node makes on both sides."""
+
+from veil.client.kinds import Resource
+
+
+def _of_cluster(kind: str, group: str) -> Resource:
+    return Resource(kind=kind, plural=f"{kind.lower()}s", group=group, version="v1", namespaced=False)
+
+
+LEASES = Resource(kind="Lease", plural="leases", group="coordination.k8s.io", version="v1")
+POD_METRICS = Resource(kind="PodMetrics", plural="pods", group="metrics.k8s.io", version="v1beta1")
+VOLUMES = _of_cluster("PersistentVolume", "")
+SIGNING_REQUESTS = _of_cluster("CertificateSigningRequest", "certificates.k8s.io")
+TOKEN_REVIEWS = _of_cluster("TokenReview", "authentication.k8s.io")
+ACCESS_REVIEWS = _of_cluster("SubjectAccessReview", "authorization.k8s.io")
+
+COMPONENT = "veil-virtual-node"
+"""The name of the chart's Deployment and Service, and their label app.kubernetes.io/name."""
+
+CLASS = "veil"
+"""The name of the RuntimeClass and of the StorageClass."""
+
+NODE_LABEL = "veil.dev/virtual-node"
+"""The Node has this label, and a taint with this key."""
+
+REMOTE_PREFIX = "k-"
+
+
+def remote_name(uid: str) -> str:
+    """Returns the name in Veil of the Pod or claim with this uid. The chain publishes it."""
+    return REMOTE_PREFIX + uid.replace("-", "")
