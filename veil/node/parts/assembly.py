@@ -19,7 +19,7 @@ from veil.node.parts.listeners import Listeners, make_listeners
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.traffic import make_traffic
 from veil.node.parts.upkeep import make_upkeep
-from veil.node.pools.capability import PoolsCapability
+from veil.node.place_pools.capability import PlacePoolsCapability
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.scaling.capability import AutoscalingCapability
@@ -36,7 +36,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     SitesCapability,
     OwnersCapability,
     SignInCapability,
-    PoolsCapability,
+    PlacePoolsCapability,
     TasksCapability,
     RenewalCapability,
     InvitationsCapability,

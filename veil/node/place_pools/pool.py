@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from veil.errors import VeilError
-from veil.node.pools.plan import WaitingWorkload, envelope_for, share_out, size_for
+from veil.node.place_pools.plan import WaitingWorkload, envelope_for, share_out, size_for
 from veil.placement import reasons
 from veil.placement.log.takeovers import POOL_MAX_S
 from veil.placement.settings import PlacementSettings

@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from veil.errors import ChainUnavailable
-from veil.node.pools import capability
-from veil.node.pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
-from veil.node.pools.pool import PlacePool, PoolHost
+from veil.node.place_pools import capability
+from veil.node.place_pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
+from veil.node.place_pools.pool import PlacePool, PoolHost
 from veil.placement import reasons
 from veil.placement.log.takeovers import POOL_MAX_S, wishes_of
 from veil.placement.settings import LAN
@@ -156,7 +156,7 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
     monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
-    home = capability.PoolsCapability(node)
+    home = capability.PlacePoolsCapability(node)
     for message in (reasons.IN_QUEUE, said_next):
         for one in ALIKE:
             node.state.reports.on_unshown(one.keys[0], InstanceStatus(phase="Pending", message=message, observed_s=0))

@@ -8,8 +8,8 @@ from veil.errors import VeilError
 from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.pools.plan import WaitingWorkload, pools_of
-from veil.node.pools.pool import PlacePool, PoolHost, delete_pool
+from veil.node.place_pools.plan import WaitingWorkload, pools_of
+from veil.node.place_pools.pool import PlacePool, PoolHost, delete_pool
 from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import WORKLOAD, anchored
@@ -31,7 +31,7 @@ EARLY_MAX = 1024
 """How many waiting replicas are kept in mind whose workload this node has not read yet."""
 
 
-class PoolsCapability(Capability):
+class PlacePoolsCapability(Capability):
     """Gives each waiting replica one pool at most."""
 
     def __init__(self, node: CoreParts) -> None:
