@@ -4,7 +4,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from veil.api.access.guard import Guard
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes

@@ -19,7 +19,7 @@ from veil.access.log import AccessLog
 from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
-from veil.api.access.guests import Guest, looking_only
+from veil.api.access.read_only_accounts import Guest, looking_only
 from veil.api.access.role_writes import RoleWrites
 from veil.api.app import application
 from veil.api.kubernetes.evictions import PodEvictions

@@ -25,7 +25,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
-from veil.node.access.guests import Guests
+from veil.node.access.account_sockets import Guests
 from veil.node.parts import cluster_state, listeners
 from veil.node.parts.assembly import NodeParts, make_parts
 from veil.node.parts.foundation import make_foundation

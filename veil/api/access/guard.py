@@ -12,7 +12,7 @@ from veil.access.rules import ApiAction
 from veil.access.users import ApiUser, Unauthenticated
 from veil.api.access.actions import OBJECTS_ROUTE, action_of
 from veil.api.access.authentication import CREDENTIAL
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.ports import Caller
 from veil.api.targets import SPOKEN, is_true, parse_target
 from veil.client.requests import PERMITTED

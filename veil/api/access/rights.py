@@ -6,7 +6,7 @@ Replicas are made and removed by this node's controllers alone, over their own s
 """
 
 from veil.access.table import SUBRESOURCES, Content, Party, reads
-from veil.api.access.guests import check_no_guest
+from veil.api.access.read_only_accounts import check_no_guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.ports import Caller
 from veil.api.status import Rejected

@@ -3,7 +3,7 @@
 from typing import Any
 
 from veil.access.rules import ApiAction
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.ports import Caller
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden

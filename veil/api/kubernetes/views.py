@@ -2,8 +2,8 @@
 
 import msgspec
 
-from veil.api.access.guest_backups import claim_for_guests
-from veil.api.access.guests import as_seen
+from veil.api.access.read_only_accounts import as_seen
+from veil.api.access.redacted_backups import claim_for_guests
 from veil.api.access.secret_files import as_permitted, reads_secrets
 from veil.api.kinds import BARE_POD, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names

@@ -2,7 +2,7 @@
 
 from aiohttp import web
 
-from veil.api.access.guest_backups import NOT_LISTED, report_for_guests
+from veil.api.access.redacted_backups import NOT_LISTED, report_for_guests
 from veil.api.access.secret_files import reads_secrets
 from veil.api.backups import BackupSource
 from veil.api.kinds import CLAIM

@@ -9,7 +9,7 @@ from aiohttp import web
 from veil.access.rules import ApiAction
 from veil.api import watches
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
 from veil.api.kubernetes.held_pods import HeldPods

@@ -4,7 +4,7 @@ import asyncio
 
 from aiohttp import web
 
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in

@@ -3,7 +3,7 @@
 from aiohttp import web
 
 from veil.api import drafts, rounds, timelock_queue
-from veil.api.access.guests import Guest
+from veil.api.access.read_only_accounts import Guest
 from veil.api.kinds import INSTANCE, WORKLOAD
 from veil.api.kubernetes import use
 from veil.api.routes.backend import Backend

@@ -10,7 +10,7 @@ from veil.config import NodeSettings
 from veil.console.server import Console
 from veil.console.signing_texts import SigningTexts
 from veil.errors import ConfigInvalid
-from veil.node.access.guests import Guests
+from veil.node.access.account_sockets import Guests
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
 from veil.signin.sign_ins import SignIns

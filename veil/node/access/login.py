@@ -16,7 +16,7 @@ from veil.console.login import Visitor
 from veil.console.sessions import LASTS_S, Halves
 from veil.console.signing_texts import SigningTexts
 from veil.errors import Forbidden, InvalidInput, Refused, Unavailable
-from veil.node.access.guests import Guests
+from veil.node.access.account_sockets import Guests
 from veil.signin.sign_ins import SignIns
 from veil.types import Address, Obj, Secret
 

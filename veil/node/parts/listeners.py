@@ -6,8 +6,8 @@ from functools import partial
 
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
+from veil.node.access.account_sockets import Guests
 from veil.node.access.console import ConsoleListener
-from veil.node.access.guests import Guests
 from veil.node.drafts import PolicyDrafts
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState

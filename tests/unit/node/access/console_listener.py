@@ -13,8 +13,8 @@ from tests.doubles.clocks import HandClock
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.records import Right
 from veil.config import load_settings, write_settings
+from veil.node.access.account_sockets import Guests
 from veil.node.access.console import ConsoleListener
-from veil.node.access.guests import Guests
 from veil.node.access.listeners import Endpoint
 from veil.types import Address, SystemRandom
 from veil.wire.objects import object_id

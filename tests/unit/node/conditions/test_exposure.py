@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import HELLO
-from veil.api.access.guests import Guest, as_seen
+from veil.api.access.read_only_accounts import Guest, as_seen
 from veil.api.ports import Caller
 from veil.errors import StorageUnavailable
 from veil.node.conditions.exposure import ALL_BITS, KNOWN_BITS, OTHERS, SAVE_S, Exposure, known_bits

@@ -17,7 +17,7 @@ from veil.api.streams import logs as api_logs
 from veil.chain.records import Right
 from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.errors import Forbidden
-from veil.node.access import guests
+from veil.node.access import account_sockets
 from veil.types import Address
 from veil.wire.objects import KINDS, object_id
 
@@ -101,7 +101,7 @@ async def test_a_guest_is_told_no_figures_of_the_node(scene: Scene) -> None:
 
 
 async def test_of_too_many_guests_one_without_a_session_leaves_its_socket(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guests, "GUESTS_MAX", 1)
+    monkeypatch.setattr(account_sockets, "GUESTS_MAX", 1)
     first, second = (Address(one.address) for one in VIEWERS.values())
     mine = scene.listener._guests
     mine.visiting = lambda: {first}

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests.doubles.api import FakeNode
 from tests.unit.node.backups.home import BackupHome
-from veil.api.access.guest_backups import NOT_LISTED, WITHHELD, report_for_guests
+from veil.api.access.redacted_backups import NOT_LISTED, WITHHELD, report_for_guests
 from veil.client import backups
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
