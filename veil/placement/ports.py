@@ -99,7 +99,7 @@ class ClusterView(Protocol):
         ...
 
     def life(self, object_id: ObjectId) -> bytes:
-        """Returns the name of the present life of the object's namespace (:mod:`veil.store.lives`)."""
+        """Returns the name of the present life of the object's namespace (:mod:`veil.store.name_reuse`)."""
         ...
 
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:

@@ -19,7 +19,7 @@ from veil.errors import DeadlineExceeded
 from veil.store.ahead import Ahead, Key
 from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
-from veil.store.lives import NamespaceLife, life_from
+from veil.store.name_reuse import NamespaceLife, life_from
 from veil.store.past import Past
 from veil.store.rows import (
     Announced,

@@ -72,7 +72,7 @@ DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_
 """For each name, the last envelope of the last deleted object that left data behind."""
 
 LIVES = Table("lives", ("namespace", "name", "generation", "line", "before"), 1)
-"""The present lives of namespaces that took a deleted one's name (:mod:`veil.store.lives`)."""
+"""The present lives of namespaces that took a deleted one's name (:mod:`veil.store.name_reuse`)."""
 
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 

@@ -12,7 +12,7 @@ import msgspec
 from veil.errors import HeadMismatch
 from veil.store import address_blocks
 from veil.store.envelopes import leaves_data_behind
-from veil.store.lives import note_creation, note_policy
+from veil.store.name_reuse import note_creation, note_policy
 from veil.store.rows import (
     Announced,
     BlockRow,

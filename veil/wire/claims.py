@@ -62,8 +62,8 @@ def claim_name(volume: str, workload: str, replica: int) -> str:
 def home_name(owner: ObjectId, uid: str, line: str) -> str:
     """Returns the name of the folder with all directories that were made for one claim or StatefulSet.
 
-    An envelope's writer chooses ``uid``. The node takes ``line`` from the namespace's life (:mod:`veil.store.lives`), so a later
-    owner of the namespace's name cannot name an earlier one's folder.
+    An envelope's writer chooses ``uid``. The node takes ``line`` from the namespace's life (:mod:`veil.store.name_reuse`), so a
+    later owner of the namespace's name cannot name an earlier one's folder.
     """
     return f"{owner.hex()}.{uid}{line}"
 

@@ -6,8 +6,8 @@ Shares of the key are made by the caller (Shamir) and come in already sealed to 
 Any member can fetch a part, copy what is sealed in it into an object of its own, and ask for that object's key. So the box and
 each share name the object and the piece that they were made for, where only who knows the key can change that.
 
-A deleted namespace's name is free for any account. So in a later life (:mod:`veil.store.lives`) each sealed key and share begins
-with the name of that life, and its holder gives out no other. ``life`` is that name, and empty for a life without one.
+A deleted namespace's name is free for any account. So in a later life (:mod:`veil.store.name_reuse`) each sealed key and share
+begins with the name of that life, and its holder gives out no other. ``life`` is that name, and empty for a life without one.
 """
 
 from collections.abc import Sequence

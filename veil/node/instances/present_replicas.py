@@ -1,4 +1,4 @@
-"""Keeps the owner of a namespace out of the replicas that an earlier namespace of its name has left (:mod:`veil.store.lives`).
+"""Keeps a namespace's owner out of the replicas that an earlier namespace of its name has left (:mod:`veil.store.name_reuse`).
 
 Such a replica may still be ending, with its Secrets, its data and its log.
 """

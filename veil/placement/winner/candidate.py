@@ -30,8 +30,8 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds
-from veil.placement.winner.lives import EnteredLives
 from veil.placement.winner.marks import OwnMarks
+from veil.placement.winner.name_reuse import EnteredLives
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.own_rules import OwnRules
 from veil.placement.winner.pads import OwnPads, RoundTelemetry

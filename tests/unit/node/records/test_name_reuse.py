@@ -16,7 +16,7 @@ from veil.node.duties import Duties
 from veil.node.instances.claims import kept_data
 from veil.node.instances.present_replicas import PresentReplicas
 from veil.objects.contents import Contents
-from veil.placement.winner.lives import EnteredLives
+from veil.placement.winner.name_reuse import EnteredLives
 from veil.store.journal import Binding
 from veil.store.rows import ObjectRow
 from veil.types import Address, Digest, Generation, LogOptions

@@ -1,4 +1,4 @@
-"""Says whether what this node holds of a namespace belongs to a deleted one of the same name (:mod:`veil.store.lives`).
+"""Says whether what this node holds of a namespace belongs to a deleted one of the same name (:mod:`veil.store.name_reuse`).
 
 Generations cannot tell: in a state channel they are their writer's word. So the journal notes each life in which this node
 reserves, and the node holds replicas of one life at a time.
