@@ -1,0 +1,7 @@
+apiVersion: v2
+name: veil-virtual-node
+description: A Veil cluster as one node of Kubernetes
+type: application
+version: 0.8.0
+appVersion: 0.8.0
+kubeVersion: ">=1.31.0-0"
