@@ -1,4 +1,4 @@
-"""Why a copy or a restore fails. The reasons are stable: statuses show them (docs/how-to/back-up-and-restore.md)."""
+"""Why a copy or a restore fails. The reasons are stable: statuses show them, and `veil why` explains them."""
 
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """What restic's words mean."""
 
-import re
-from pathlib import Path
 
 import pytest
 
@@ -9,6 +7,7 @@ from veil.backups.diagnosis import explained, is_absent
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import belongs
 from veil.backups.secret import ClaimRepository, FolderPlace
+from veil.cli.diagnosis.explanations import EXPLANATIONS
 
 pytestmark = pytest.mark.unit
 
@@ -34,9 +33,8 @@ def test_a_node_that_cannot_confine_restic_says_so() -> None:
     assert explained(125, ["unshare: Operation not permitted"], REPOSITORY).reason == "ResticUnavailable"
 
 
-def test_the_manual_has_every_reason_and_each_has_a_next_step() -> None:
-    page = (Path(__file__).parents[3] / "docs/how-to/back-up-and-restore.md").read_text().partition("## Reasons")[2]
-    assert re.findall(r"^\| `(\w+)` \|", page, re.M) == [why.value for why in BackupReason if BackupFailed(why, "").hint]
+def test_every_reason_is_explained_and_has_a_next_step() -> None:
+    assert not [why for why in BackupReason if why not in EXPLANATIONS or not BackupFailed(why, "").hint]
 
 
 def test_a_tunnel_leads_to_the_server_or_its_buckets() -> None:

@@ -23,6 +23,7 @@ def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
     ("line", "said"),
     [
         ("create -f web.yaml", "did you mean `veil apply -f FILE` or `veil token create`?"),
+        ("why --reason NoNodeFit", "hint: did you mean NoNodeFits?"),
         ("get deploymnets", "hint: did you mean deployments?"),
         ("get wl web -n shop -l app=db", "-l cannot be combined with names"),
         ("delete wl web -n shop -l app=db", "-l cannot be combined with names"),

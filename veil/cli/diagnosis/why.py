@@ -82,11 +82,12 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
 
 
 def _of_reason(reason: str) -> Diagnosis:
-    from veil.errors import ConfigInvalid
+    from veil.errors import ConfigInvalid, did_you_mean
 
     known = {name.lower(): name for name in EXPLANATIONS}
     if reason.lower() not in known:
-        raise ConfigInvalid(f"there is no reason {reason!r}", hint=f"one of: {', '.join(sorted(EXPLANATIONS))}")
+        hint = did_you_mean(reason, EXPLANATIONS).strip() or f"one of: {', '.join(sorted(EXPLANATIONS))}"
+        raise ConfigInvalid(f"there is no reason {reason!r}", hint=hint)
     return Diagnosis("", (), "", known[reason.lower()], "", "")
 
 

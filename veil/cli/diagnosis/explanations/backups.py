@@ -1,4 +1,4 @@
-"""Explains the reasons of a claim's condition BackedUp."""
+"""Explains the reasons of a claim's condition BackedUp, and those of a backup or restore that failed."""
 
 from veil.cli.diagnosis.explanations.causes import Cause
 
@@ -25,4 +25,71 @@ BACKUPS: dict[str, tuple[Cause, str, str]] = {
         f"Remove the cause. {_NOW}",
     ),
     "CopyOverdue": (Cause.REPOSITORY, "No copy was recorded for two periods.", _NOW),
+    "BackupSecretInvalid": (
+        Cause.REPOSITORY,
+        "A key of the Secret is missing, unknown or wrong.",
+        "Correct the key that the message names.",
+    ),
+    "RepositoryForbidden": (
+        Cause.REPOSITORY,
+        "The node's operator has not allowed the server or the folder.",
+        "Ask for VEIL_BACKUP_HOSTS or VEIL_BACKUP_FOLDERS.",
+    ),
+    "RepositoryUnreachable": (
+        Cause.REPOSITORY,
+        "The backups' server does not answer, or the folder is not there.",
+        "Check the address and the network.",
+    ),
+    "ServerUntrusted": (
+        Cause.REPOSITORY,
+        "The backups' server has another ssh key, or an unknown certificate.",
+        "Check known_hosts or ca.crt.",
+    ),
+    "RepositoryAccessDenied": (
+        Cause.REPOSITORY,
+        "The backups' server refuses the login, or a request.",
+        "Check the login and its permissions.",
+    ),
+    "WrongPassword": (
+        Cause.REPOSITORY,
+        "The repository was made with another key.",
+        "Put that key back, or name an empty place.",
+    ),
+    "RepositoryLocked": (
+        Cause.REPOSITORY,
+        "Another program works in the repository, or a node died while it did.",
+        "Wait: a dead lock expires after half an hour. Restores ignore locks.",
+    ),
+    "RepositoryDamaged": (
+        Cause.REPOSITORY,
+        "Files of the repository are lost or changed.",
+        "Run `restic check --read-data` and repair, or name an empty place.",
+    ),
+    "RepositoryFull": (Cause.REPOSITORY, "The place of the backups has no room.", "Make room there."),
+    "NodeDiskFull": (Cause.REPOSITORY, "The node's disk has no room.", "Ask its operator."),
+    "NoData": (Cause.REPOSITORY, "The claim has no directory yet, or that is missing.", "Start a pod that uses it."),
+    "NoCopy": (Cause.REPOSITORY, "There is no backup, or none of that time.", "See `veil backup list`."),
+    "CopyIncomplete": (
+        Cause.REPOSITORY,
+        "restic could not read some files. Files that were deleted meanwhile do not count.",
+        "Remove or repair the files named.",
+    ),
+    "CopyTooLarge": (Cause.REPOSITORY, "The backup exceeds the claim's size, or another limit.", "Raise the size."),
+    "RestoreIncomplete": (
+        Cause.REPOSITORY,
+        "Some files of the backup are lost.",
+        "Restore an older backup, or rescue the other files by hand.",
+    ),
+    "BackupTimedOut": (
+        Cause.REPOSITORY,
+        "The backup or restore took longer than VEIL_BACKUP_TIMEOUT_S.",
+        "Ask the operator for more time or bandwidth.",
+    ),
+    "BackupInterrupted": (Cause.REPOSITORY, "restic was killed, or ran out of memory.", "Try again."),
+    "ResticUnavailable": (
+        Cause.REPOSITORY,
+        "The node lacks restic or ssh, or may not confine them.",
+        "Ask the operator to install them, and Veil's systemd unit.",
+    ),
+    "ResticFailed": (Cause.REPOSITORY, "restic failed for another reason.", "Read restic's words in the message."),
 }
