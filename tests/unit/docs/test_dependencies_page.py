@@ -1,29 +1,25 @@
-"""The page of dependencies gives a reason for every package that pyproject.toml asks for."""
+"""pyproject.toml gives a reason for every package of the product, as the page of dependencies says."""
 
 import re
 import tomllib
-from pathlib import Path
 
-ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "internals" / "dependencies.md").read_text()
-PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
-EXTRAS = PROJECT["project"]["optional-dependencies"]
+from tests.unit.docs.pages import ROOT
+
+TEXT = (ROOT / "pyproject.toml").read_text()
 
 
-def names(requirements: list[str]) -> set[str]:
-    return {re.split(r"[^\w.-]", requirement)[0] for requirement in requirements}
+def without_reason(text: str) -> set[str]:
+    """Returns the requirements that have a comment neither beside nor above them."""
+    project = tomllib.loads(text)
+    groups = [project["project"]["dependencies"], *project["dependency-groups"].values()]
+    groups += [group for extra, group in project["project"]["optional-dependencies"].items() if extra != "dev"]
+    explained = re.findall(r'^ +"(.+)", +# ', text, re.M) + re.findall(r'^ +# .*\n +"(.+)",$', text, re.M)
+    return {requirement for group in groups for requirement in group} - set(explained)
 
 
-def words(text: str) -> set[str]:
-    return set(re.findall(r"\w[\w-]*", text))
+def test_every_package_of_the_product_has_a_reason() -> None:
+    assert not without_reason(TEXT)
 
 
-def test_every_package_of_the_product_has_a_row() -> None:
-    groups = [PROJECT["project"]["dependencies"], *PROJECT["dependency-groups"].values()]
-    groups += [requirements for extra, requirements in EXTRAS.items() if extra != "dev"]
-    first_column = " ".join(re.findall(r"^\| ([^|]+) \|", PAGE, re.MULTILINE))
-    assert not names([requirement for group in groups for requirement in group]) - words(first_column)
-
-
-def test_every_package_for_development_is_named() -> None:
-    assert not names(EXTRAS["dev"]) - words(PAGE)
+def test_a_package_without_one_is_found() -> None:
+    assert without_reason(TEXT.replace('    "base58', '    "left-pad",\n    "base58')) == {"left-pad"}
