@@ -2,6 +2,16 @@
 
 One real node runs in a made-up cluster (:mod:`bench.made_up`). All figures are processor time of the node's own process, without
 meshd, the controllers and the process that serves Instances.
+
+A node that has one of the last 256 answers about names gets only what differs, and checks the result against a digest. What still
+grows:
+
+- A node gets the whole answer when it starts, and when its home node does not remember the answer that it has.
+- After a write of a Service, a node writes all names of its namespaces for the carrier again (0.9 MB at 10,000 objects), at most
+  once a second.
+- A NetworkPolicy that selects only by ``matchExpressions``, or names a port for all pods, is compared with every Workload.
+- Every few seconds a node checks the status, demands and copies of all objects.
+- A coordinator goes through the replicas of its shards when one comes or goes.
 """
 
 import argparse

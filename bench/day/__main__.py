@@ -1,6 +1,6 @@
 """Simulates a day of a large cluster: ``python -m bench.day --nodes 1000 --workloads 3000 --hours 24 [--json]``.
 
-Every node is a real Core with fake FHE and cheap signatures. docs/internals/measured.md says what is left out. The command fails
+Every node is a real Core with fake FHE and cheap signatures. :mod:`bench.day` says what is left out. The command fails
 if a replica ran twice, or one that fits has no node at the end.
 """
 

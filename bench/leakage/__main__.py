@@ -2,6 +2,14 @@
 
 Estimates by the model of :mod:`bench.leakage.model`: bits of what one node has free, told after some decisions, with and without
 each defence; and the demand that packing loses for them.
+
+Groups and questions (``--party search:``) run the same rounds as placements. But a tenant sees the nodes of a group only if it
+starts, and of a question only the count and the number of rounds. The model lets a tenant delete each placement at once, so
+giving places back is no advantage. A group that waits asks for the same size every time, and shows its coordinator 1.0 bits.
+Where the load changes, each search shows it again.
+
+With one replica for each organisation (``--party spreading:``), a coordinator sees further marks by a follow-up decision when
+marked nodes share an organisation. The model leaves out ``maxSkew``, preferred rules and nodes that refuse.
 """
 
 import sys

@@ -25,7 +25,7 @@ def pages() -> dict[str, str]:
             "Fields of a NetworkPolicy": kind_pages.fields("NetworkPolicy"),
         },
         "../how-to/publish-a-web-site.md": {"Fields of an Ingress": kind_pages.fields("Ingress")},
-        "readers.md": {"Who reads what": _readers(), "By request": _requests()},
+        "readers.md": {"By request": _requests()},
         "conditions.md": _reasons(),
         "kubernetes-fields.md": kubernetes_page.tables(),
         "settings.md": {

@@ -1,4 +1,11 @@
-"""All tests share one guest, and leave it running. The report of a failed one has the end of the guest's journal."""
+"""All tests share one guest, and leave it running. The report of a failed one has the end of the guest's journal.
+
+`make test-machine` installs the wheel on Debian 12 (or ``DEBIAN=13``) by the manual's commands, boots that disk in QEMU, and
+joins it to a cluster whose committee runs on the host. Both live in a network namespace without a way out. The tests cover
+limits, AppArmor, backups, sites, Git, NFS, an update, full and late disks, Docker with ufw, a power cut and a shutdown.
+
+QEMU uses KVM if a kernel boots with it, and otherwise emulates (:mod:`tests.machine.pads`).
+"""
 
 import tempfile
 from collections.abc import Generator, Iterator

@@ -2,6 +2,9 @@
 
 Of two records with one name the later creation wins. Within one creation a deletion beats every change, also a later one by a
 node that had not heard of it. Otherwise the later change wins.
+
+Roles stay off the chain: a sealed object is for a namespace's home nodes, which may be another organisation's, and its editors
+can write it.
 """
 
 from collections.abc import Iterable

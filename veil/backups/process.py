@@ -1,4 +1,8 @@
-"""Runs one command of restic in its jail, reads what it prints, and stops it at a limit."""
+"""Runs one command of restic in its jail, reads what it prints, and stops it at a limit.
+
+Space is measured up to five times a second, so restic can exceed a limit for a moment. A list may take 2 minutes. restic may have
+a cache of 2 GiB, and 256 MiB of memory for temporary files.
+"""
 
 import asyncio
 import contextlib

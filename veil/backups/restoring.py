@@ -1,4 +1,8 @@
-"""Restores a copy beside the data, verifies it, and exchanges the two in one step. Until then the data is not touched."""
+"""Restores a copy beside the data, verifies it, and exchanges the two in one step. Until then the data is not touched.
+
+The files are read back, and their names, types, sizes, owners and modes compared with the copy's list. When restic reports that
+it could not set an attribute, it has checked the contents as it decrypted them, and does not read the files back.
+"""
 
 import asyncio
 import os

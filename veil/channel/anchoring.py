@@ -3,6 +3,8 @@
 It keeps home nodes from showing an old state to somebody who was away: a ledger that ended later under an anchor is asked for
 until it is found. Any member can anchor junk, or an old state. So an anchor never replaces those before it: a node reads all that
 are new to it, up to LOOKED_AT_MAX, and anchors again when the newest one is not where the ledgers end.
+
+A node looks for anchors in the last 1,000 blocks. More wrong ones than it reads hide an older anchor until the next one.
 """
 
 import asyncio

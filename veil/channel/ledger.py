@@ -3,6 +3,13 @@
 Every reader that knows an update computes the same ledger from it, because an update says all that it changes. Whether an update
 may be is looked at elsewhere: by home nodes before they sign (:mod:`veil.channel.home`), by readers through their receipts
 (:mod:`veil.channel.checking`).
+
+Each update names the digests of the previous update and of the resulting ledger, so the newest update proves the whole state.
+
+- An update's number is the Namespace's generation on the chain, followed by a 24-bit counter. Applying the Namespace again starts
+  a new series.
+- A deleted object keeps its generation in the ledger. Above 8,192 objects the ledger drops the lowest deleted ones, and new
+  objects start higher.
 """
 
 import hashlib

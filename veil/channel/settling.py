@@ -3,6 +3,9 @@
 The registry counts generations one by one, and the higher one counts. So a transaction first fills the generations that the
 channel used, with nothing in them, and the object's template comes back under the number that it has: replicas that run are
 left alone.
+
+It pays about 6,000 gas for each generation that it skips. When an object is 256 generations ahead, its next change goes to the
+chain.
 """
 
 from veil.chain.ports import ObjectChain

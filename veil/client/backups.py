@@ -1,4 +1,9 @@
-"""Describes the requests about a claim's copies. Each is answered with a BackupReport."""
+"""Describes the requests about a claim's copies. Each is answered with a BackupReport.
+
+Programs order a restore with ``veil.client.backups.restore``. The node refuses a doubtful backup with the code 409 and the reason
+``RestoreNeedsConfirmation``, unless the request has ``confirm=true``. ``cancel_restore`` sends a DELETE to the same path. If that
+was in time, ``status.veilBackup.restore`` ends with the phase ``Failed`` and ``cancelled: true``.
+"""
 
 from veil.client.kinds import CLAIMS
 from veil.client.requests import Call

@@ -16,6 +16,9 @@ fits is missed.
 
 Which slots a demand selects is in integers: two machines must agree on it. A level is the candidate's own word, which nobody
 computes again.
+
+By default the slots 0 to 195 hold the levels of 14 x 14 cells. Cpu and memory have 270 sizes each, and disk and GPUs 32 x 9. The
+slot 1024 after a level holds its finer level, 0 to 5.
 """
 
 import hashlib

@@ -7,6 +7,10 @@ SWIM never declares a member dead that it has not heard, as happens when a clust
 member after :data:`UNHEARD_MAX_S`, but only in company that could have declared it dead: a node that is cut off keeps waiting.
 
 This is no lock. Two nodes may act for a moment, and the registry then accepts one write for each generation.
+
+Some work narrows the choice and keeps the order. Autoscalers and backups need a release that knows them, demands and resealing a
+node that holds the key, and certificates a node that the namespace's owner operates. The state channel has its own rule, because
+members that are no home nodes also settle it.
 """
 
 from collections.abc import Callable, Iterable

@@ -1,6 +1,17 @@
 """Makes, asks for and checks pads beside the event loop, one batch at a time.
 
 A batch takes a core for a second to make, and for a quarter of one to check.
+
+How a batch reaches the committee:
+
+- A node makes a batch when it learns of an epoch, and another when half is used. Each committee member fetches, checks and stores
+  the batch (``pads/1``). The node uses it once t + 1 members hold it, or t members after ten seconds. Until then the node is not
+  ready (``KeysReady``), unless fewer than t members run: then the committee can choose no node at all.
+- A member fetches a batch from its maker, with time for 64 KiB a second, or from the other members if the maker is gone. It works
+  on four batches at a time, in the order in which their makers asked. A fetch that takes over ten seconds goes on beside these,
+  and so does one that a round needs.
+- A member keeps two batches of each node (15 MB each), and checks at most 60 of one node in an hour. A coordinator that opens
+  useless rounds can exhaust that. A member downloads up to 512 MiB before it finds that a content is no batch.
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """The state channel carries changes of a namespace's objects that count without a transaction of their own.
 
-See docs/internals/channel.md.
+See :mod:`veil.channel`.
 
 An update is one step of a namespace's ledger. It names the ledger's whole state after it by a digest, so that the newest update
 proves all objects, whatever their age.

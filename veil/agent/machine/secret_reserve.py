@@ -3,6 +3,11 @@
 A tenant sees every change of the reserve as a change of the offered room, and several draws average out. So the node stores
 amounts, not parts, and follows neither the setting nor its size afterwards. The draw comes from the node's key: a backup from
 before the draw gives the same amounts on a machine of the same size.
+
+Rounding in time hides little for its price, so Veil does not do it. A node could offer freed room only once in a period. The
+change from period to period would still show, and so would most starts, because a node must refuse what no longer fits. In
+``python -m bench.leakage --party rounding``, with 3.5 replicas ending in each period, 10.5 % less demand is placed, and 59 % of
+the starts still show at once.
 """
 
 import hmac

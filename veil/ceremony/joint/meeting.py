@@ -3,6 +3,12 @@
 Each dealer posts a greeting with its hello, and the digests of the hellos that it has read. It is bound once all greetings list
 exactly the hellos that it has. A greeting that lists this dealer's hello is younger than that hello, so no post of an earlier
 attempt can bind it. Until then any dealer may start afresh, and the others follow.
+
+- The greeting has one name in all ceremonies, and every member may read it. So dealers with different options find each other,
+  and each prints what differs. The command fails once all others have read its hello; until then the other greeting may be left
+  over from an earlier command.
+- A node takes part in one ceremony at a time. A lock refuses a second command, and a bound dealer refuses other terms until its
+  operator gives up.
 """
 
 from functools import partial

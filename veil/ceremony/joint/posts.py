@@ -1,4 +1,13 @@
-"""Names a dealer's posts in one attempt, writes them, and reads those of the others."""
+"""Names a dealer's posts in one attempt, writes them, and reads those of the others.
+
+Nothing is pushed. A dealer's posts lie with its node, and the others fetch them over the mesh, also while no command runs.
+
+- The greeting (at most 64 KiB) holds the hello, and stays until the next attempt.
+- The notice (176 KiB) holds all headers that the dealer has of its last two steps, whom it waits for, how many runs it has
+  checked, and whether it has left. It stays until the node clears old posts.
+- A payload has its exact size, and holds a message for one dealer, or the part. It stays until all dealers are past its run.
+- An accusation (1 MiB) holds a charge, and signed headers as exhibits. It stays like a notice.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

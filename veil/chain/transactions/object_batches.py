@@ -2,6 +2,8 @@
 
 The registry is asked first which of them it refuses, so that these cost no gas. One that is refused after all (another writer was
 faster) has no event in the receipt, and takes no other with it.
+
+Up to 64 objects share a transaction, and each succeeds or fails alone. A conflict on one object then delays no other.
 """
 
 import asyncio

@@ -3,6 +3,9 @@
 A transaction of this process is signed again with higher fees, also after its caller has left. An unknown one (of another
 program, or from before a restart) and an unused nonce give way to a filler: a transfer of nothing to the account itself. What an
 endpoint says of an unknown transaction is never signed.
+
+Fees rise every 15 s: four times, and after that whenever they are below the chain's price. A transaction that has timed out is
+raised while others wait behind it, and counts as unknown if the ceiling, the balance or the pool prevents that.
 """
 
 import logging

@@ -13,6 +13,8 @@ get the same finer level, or their order would tell it.
 
 Everything here is computed from honest scores and finer levels, which any ciphertext gives (:mod:`veil.fhe.circuits.tables`), so
 for any telemetry all outputs are bits, and those of some honest table.
+
+For n places, up to 8, it opens n (n + 1) / 2 bits. 8 places take 44 look-ups, and 96 with ``precise``.
 """
 
 import numpy as np

@@ -9,6 +9,9 @@ least (0) become 7, more than any. With the others that fit that makes three cla
 ``precise`` the first class are those that ``choose`` would mark but for its lot, the second the others of least score.
 
 Epochs of earlier versions have ranks of few candidates too, where today's have pairs.
+
+A strict order of n opens n (log2 n + 1) bits, and classes (from 27 places) 3 n. 16 places take 216 look-ups and 32 take 222; with
+``precise``, 384 and 254.
 """
 
 import numpy as np

@@ -12,6 +12,10 @@ its k-th that of the slots k further. A coefficient is one LWE ciphertext under 
 input key: extracted, not computed.
 
 Everything is integers modulo 2^64, so all evaluators get the same bits, also from ciphertexts that nobody encrypted.
+
+Only epochs without pads for demands use this. The two rows have 49,184 bytes, and leave a noise of 2^48. With
+``"demands":"repeated"`` the winner encrypts the demand again and compares bytes; otherwise it has no check. The rows are
+unproven, so each decision can give a colluding candidate one equation on the secret key. Only the limit of decisions bounds that.
 """
 
 import hashlib

@@ -4,6 +4,9 @@ Each is a header and ring elements or LWE rows, of constant size. Telemetry is o
 demand is the two rows of an RGSW ciphertext (:mod:`veil.fhe.encryption.selection`). Both travel with the highest bits of each
 coefficient only: what is rounded off is noise. A result has one LWE row for each bit, in the evaluator's order. Checks here are
 of form, and every form has one spelling: any content of a well-formed vector is safe to evaluate, because the circuits sanitise.
+
+The header has 32 bytes: layout, kind, epoch and the public key's digest. A table has 32 bits of each coefficient, 16,416 bytes in
+all. A result has 64 bits of each, 16,392 bytes a row.
 """
 
 import struct

@@ -6,6 +6,9 @@ pod too: the process can use the descriptors that it has, gets no other, and can
 network namespace where the machine allows one, and the user NOBODY where the node is root.
 
 Sources: seccomp(2), capabilities(7), namespaces(7).
+
+It keeps no capabilities. In the chart's pod it keeps the pod's user and network namespace. Under another user than root it keeps
+that user, and gets the empty namespace only where user namespaces are allowed.
 """
 
 import contextlib

@@ -1,4 +1,9 @@
-"""Evaluates the circuits that an epoch names on ciphertexts in wire form, with evaluation keys only. Needs Concrete."""
+"""Evaluates the circuits that an epoch names on ciphertexts in wire form, with evaluation keys only. Needs Concrete.
+
+An epoch can also name archives of compiled circuits. A node neither fetches nor reads them. Its own circuits give the same bytes,
+so it and a member that runs them check each other. `make soak-fhe-released` compares the two for every circuit that a release has
+compiled, and in epochs of every release.
+"""
 
 import time
 from collections.abc import Iterable, Sequence

@@ -1,4 +1,8 @@
-"""The node finds a claim's directory and the Instances that use it from the chain and its own bindings, never from an order."""
+"""The node finds a claim's directory and the Instances that use it from the chain and its own bindings, never from an order.
+
+A node reads a repository's list for another home node only if it has the claim's directory, or a replica with data of that
+namespace.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping

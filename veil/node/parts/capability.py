@@ -2,6 +2,10 @@
 
 It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It only
 describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a capability.
+
+A protocol also needs its readers in :mod:`veil.access.table`, a condition its line in docs/reference/conditions.md, and a source
+for the API its routes in :mod:`veil.api.routes`. The node refuses to start if two loops or two conditions have one name, or if
+two capabilities claim one protocol. It calls ``close`` after the API has closed.
 """
 
 from collections import Counter

@@ -1,1 +1,6 @@
-"""Small workloads that wait for the committee share decisions: a home node has a pool of places found for them."""
+"""Small workloads that wait for the committee share decisions: a home node has a pool of places found for them.
+
+A pool is a workload without a template that no API shows. While it is placed, the acting home node tells the workloads'
+coordinators to wait, each time for ``offer_s``. They wait only with replicas that queued anyway, or are new behind such a one of
+their namespace, and for two minutes at most.
+"""

@@ -1,4 +1,9 @@
-"""Keeps this node's dealer running until its ceremony ends. It resumes an interrupted ceremony, and repeats no failed one."""
+"""Keeps this node's dealer running until its ceremony ends. It resumes an interrupted ceremony, and repeats no failed one.
+
+An interrupted dealer resumes with the same seeds, which gives a cheat nothing. A node repeats no failed ceremony. If the plan
+changes midway, it finishes its checks and begins again, unless a run was picked and cannot be checked, or a dealer of runs is
+lost.
+"""
 
 import asyncio
 from pathlib import Path

@@ -8,6 +8,11 @@ than that of its own evaluator.
 A coordinator's word is not checked. A round that it does not have, or keeps open, counts only for a while, and one that it opens
 out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`). Organisations take turns, so
 more nodes give a liar no more of that.
+
+- A member admits as many rounds at once as stay undecided for at most half of ``release_s``. With a silent member, rounds wait it
+  out side by side, at the full rate.
+- A round counts against the others for three times as long as those of other organisations take. Of an organisation's rounds out
+  of turn, only the first counts, and they never take all of several places.
 """
 
 from collections import Counter

@@ -2,6 +2,13 @@
 
 :class:`veil.placement.coordinator.offers.Offers` says what to offer to whom. Here are the messages, their time limits, and the
 leaves of what was accepted.
+
+Exact marks can miss the node that spreading needs. The coordinator then withholds offers, and the next decision asks for more
+marks:
+
+- A node that has stepped back gets no offer while a node whose turn it is may be unmarked.
+- If the organisations or regions that still lack a replica are too few to be asked alone, the attempt goes on among all nodes.
+  Only the largest domains get these offers, and nodes that have given permission.
 """
 
 from collections.abc import Mapping, Sequence

@@ -2,6 +2,10 @@
 
 Nobody says how much room there is. A coordinator that is turned away rests, then tries one round, and has one more at once after
 each decision. Members take coordinators in turn, so that one that comes back from a rest is not behind those that never left.
+
+It has at most two undecided rounds, and namespaces take turns. A workload that is turned away keeps its place in the queue. A
+member answers ``CommitteeBusy`` if its queue needs more than half of ``release_s``. It skips a round that its coordinator has
+abandoned (``Over``), so that round spends none of the epoch's decryptions.
 """
 
 from veil.placement import reasons

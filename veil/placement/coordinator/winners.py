@@ -1,4 +1,10 @@
-"""Repeats to winners that they are bound until they answer, and has the committee give them their template's key."""
+"""Repeats to winners that they are bound until they answer, and has the committee give them their template's key.
+
+The coordinator sends each winner the proofs of its leaves. It asks the members once for the template's key, however many replicas
+the node won in the round. A member that has not read the append yet keeps the request for ``offer_s``, and answers as soon as the
+leaf counts in its own view. Messages that wait for the same node share a request; a node of an earlier version refuses that, and
+gets them one by one.
+"""
 
 from collections.abc import Callable
 

@@ -3,6 +3,20 @@
 The second is for clusters with a state channel, on a chain whose blocks are slow. There a container starts as soon as a second
 coordinator has signed, and its leaf is appended later, together with others. The log stays the judge: an append that the signers
 did not know of outranks what they signed.
+
+1. The round's coordinator signs the leaf and asks the other two to countersign.
+2. A second coordinator signs if the partials show that winner's mark, it knows no other holder, the log is unchanged since the
+   round opened, and it has signed no other live leaf for the replica in this term. It writes the leaf to its journal first.
+3. With one countersignature, members release the template's key and the winner starts the container.
+4. The leaf goes into the shard's next append, at the latest after 14 terms (half a day).
+
+Under faults:
+
+- No countersignature within ``countersign_s``, or the last holder fell silent: the leaf is appended at once; without signatures
+  the winner waits for the policy's finality.
+- Another leaf for the replica is appended first: the log outranks signatures, and the first holder stops at its next renewal.
+- The term changes, or a reorg removes the append: the signatures still count.
+- The winner restarts: running replicas continue; reserved ones wait for the log.
 """
 
 from functools import lru_cache

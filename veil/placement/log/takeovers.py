@@ -2,6 +2,17 @@
 
 A takeover asks nobody about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
 nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not.
+
+1. The coordinator signs a ``Takeover``, which names the old leaf of each place, and sends it to their node.
+2. The node checks that it still keeps these places for that workload, and passes the takeover on to the committee.
+3. A member gives its share of the resources' key if the leaf is in the log, and belongs to the workload itself, to the run that
+   names it (``veil.dev/next-run``), or to a pool of its namespace. The node has to be eligible, and the replica without a holder.
+   A place serves one replica.
+4. The node accepts if the replica is no larger than the place, whatever else it has free. From there on it is a winner like any
+   other.
+
+The coordinator keeps the takeover in place of a transcript, and an audit names the earlier append. Its check is ``skipped`` once
+the pool or the earlier run is gone.
 """
 
 from collections.abc import Hashable

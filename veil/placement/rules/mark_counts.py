@@ -3,6 +3,13 @@
 The coordinator sees every node that shows a mark, so a round asks for few, and a follow-up decision places what is left.
 :class:`PlacementProgress` sums up the earlier decisions for the next one. Everything here is pure: the simulations in ``bench``
 use it as the coordinator does.
+
+- A policy that fills nodes asks for one mark, and from the sixth decision on for up to 5, by what nodes have accepted so far.
+  Full nodes drop out of the next decision.
+- Spreading asks for one mark for each replica, up to 5, and for all that fit if there is a replica for every candidate. Nodes
+  that got a replica step back in the next decision. Several marks tell fewer scores apart.
+- A node that refuses an offer tells only the coordinator. It then sends "never" for that workload until it has more room, for at
+  most 75 s (45 s in ``dev``). If some node fits but no new node shows a mark, the next decision asks for more marks.
 """
 
 import math

@@ -2,6 +2,9 @@
 
 Scaling down keeps the replicas that fare best (:mod:`veil.rollout.surplus`). Only numbers below the count are ever placed, so
 such a replica runs for as long as it keeps its node, and one with a lower number follows it.
+
+The coordinator reports ``ScaledDown`` when such a replica loses or has to leave its node, and opens no round while enough
+replicas have a node.
 """
 
 from veil.placement.rules.eligibility import Anchored
