@@ -35,7 +35,10 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
         status["policy"] = presence.agreed.hex() if isinstance(presence, PresenceOfOneWhoAgrees) else ""
         if not own:
             seen["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as the node reports")
-    others = [entry for entry in status.get("conditions", []) if entry["type"] not in seen]
+    # Each keeps its place, or this writer and the node's checks would reorder them in turn, without end.
+    conditions = {entry["type"]: entry for entry in status.get("conditions", [])}
+    for kind, (value, reason, message) in seen.items():
+        conditions[kind] = {"type": kind, "status": value, "reason": reason, "message": message}
     status |= {
         "peerID": peer_id_text(row.peer),
         "operator": row.operator,
@@ -43,13 +46,7 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
         "proven": row.proven,
         "mesh": state.value if state else "left",
         "addresses": list(row.info.addresses) if row.info else [],
-        "conditions": [
-            *others,
-            *(
-                {"type": kind, "status": value, "reason": reason, "message": message}
-                for kind, (value, reason, message) in seen.items()
-            ),
-        ],
+        "conditions": list(conditions.values()),
     }
     for optional in ("organisation", "organisationName", "labelsVouchedBy", "datasets", "datasetSalt"):
         status.pop(optional, None)
