@@ -1,10 +1,12 @@
 """Decides whether a Pod or a Job runs in a pool. Pure."""
 
 from dataclasses import dataclass
+from typing import Any
 
 from veil.gitops.owner import OWNER
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import POOL
+from veil.manifest.values import organisations
 from veil.manifest.values.selectors import by_labels
 from veil.node.instances.slot_rules import exceeded, lacking
 from veil.objects.split import without_figures
@@ -43,7 +45,15 @@ def obstacle(pool: Shape, task: Shape) -> str:
     if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):
         return "a pool keeps no pods together or apart"
     for name, value in wanted.items():
-        is_met = value.items() <= given.get(name, {}).items() if name == "nodeSelector" else value == given.get(name)
-        if value and name not in _PREFERENCES and not is_met:
+        if value and name not in _PREFERENCES and not _is_met(name, value, given.get(name)):
             return f"the pool's placement lacks its {name}"
     return ""
+
+
+def _is_met(rule: str, wanted: Any, given: Any) -> bool:
+    """True if every node that the pool's rule admits is one that the task's admits."""
+    if rule == "nodeSelector":
+        return bool(wanted.items() <= (given or {}).items())
+    if rule == organisations.FIELD:
+        return bool(given) and set(organisations.as_bytes(given)) <= set(organisations.as_bytes(wanted))
+    return bool(wanted == given)

@@ -1,0 +1,19 @@
+"""A task runs in a pool only if it trusts every organisation that may hold a slot."""
+
+import pytest
+
+from veil.node.tasks.matching import Shape, obstacle
+
+A, B = "0x" + "ab" * 20, "0x" + "cd" * 20
+
+
+def shape(organisations: list[str]) -> Shape:
+    return Shape.of({"placement": {"organisations": organisations}, "template": {"containers": [{"name": "a", "image": "a"}]}})
+
+
+@pytest.mark.parametrize(
+    ("of_pool", "of_task", "fits"),
+    [([A, B], [B, "0x" + "AB" * 20], True), ([A], [A, B], True), ([A], [], True), ([A, B], [A], False), ([], [A], False)],
+)
+def test_organisations_count_as_sets_of_accounts(of_pool: list[str], of_task: list[str], fits: bool) -> None:
+    assert (not obstacle(shape(of_pool), shape(of_task))) == fits
