@@ -16,7 +16,7 @@ from veil.manifest.schemas import ANCHORED_KINDS
 
 _HINT = "`veil auth can-i --list` shows what you may do; an administrator of your organisation can bind a role to you"
 
-_ONLY_VERBS = {"log": "get"} | dict.fromkeys(("attach", "eviction", "exec", "portforward", "restart"), "create")
+_ONLY_VERBS = {"log": "get"} | dict.fromkeys(("attach", "eviction", "exec", "portforward", "restart", "uplink"), "create")
 """Subresources that do the same by every HTTP method: a WebSocket opens a shell with a GET."""
 
 _FROM_GIT = [one.plural for one in RESOURCES if one.group == GROUP and one.namespaced and one.kind in ANCHORED_KINDS]

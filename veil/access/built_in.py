@@ -41,8 +41,8 @@ _SHOWN = {
     GROUP: "instances instances/log namespaces workloads/rounds",
 }
 _FOR_EDITORS = {
-    "": "secrets pods/attach pods/exec pods/portforward pods/restart",
-    GROUP: "secrets instances/attach instances/exec instances/portforward instances/restart gitsources/preview "
+    "": "secrets pods/attach pods/exec pods/portforward pods/restart pods/uplink",
+    GROUP: "secrets instances/attach instances/exec instances/portforward instances/restart instances/uplink gitsources/preview "
     "persistentvolumeclaims/restore persistentvolumeclaims/undelete",
 }
 _IN_CHARTS = {"": "endpoints events", "apps": "replicasets", "coordination.k8s.io": "leases", "events.k8s.io": "events"}

@@ -216,6 +216,7 @@ SUBRESOURCES: Mapping[str, Content] = {
     "exec": Content.COMMANDS,
     "log": Content.LOGS,
     "portforward": Content.COMMANDS,
+    "uplink": Content.COMMANDS,
     "preview": Content.NODE,
     "restart": Content.COMMANDS,
     "transcript": Content.TRANSCRIPTS,

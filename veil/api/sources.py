@@ -13,6 +13,7 @@ from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
 from veil.api.rounds import RoundSource
+from veil.api.streams.uplinks import UplinkSource
 from veil.api.timelock_queue import ScheduleSource
 from veil.signin.sign_ins import SignIns
 from veil.store.objects import ObjectStore
@@ -29,6 +30,7 @@ class ApiSources:
     auditor: Auditor
     drainer: Drainer
     execs: ExecSource
+    uplinks: UplinkSource | None = None
     previewer: Previewer | None = None
     use: UseSource | None = None
     rounds: RoundSource | None = None

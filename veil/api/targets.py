@@ -18,7 +18,7 @@ MANAGER_MAX_CHARS = 128
 AUDITS = ("audit", "transcript")
 """Subresources of what can be audited: the report, and what this node keeps."""
 
-SPOKEN = ("exec", "attach", "portforward", "restart")
+SPOKEN = ("exec", "attach", "portforward", "restart", "uplink")
 """Subresources of what runs: a caller that may do one of these may do them all."""
 
 EVICTION = "eviction"

@@ -47,6 +47,7 @@ def features_of(template: _Part) -> tuple[str, ...]:
         Feature.LONG_START_SLEEP: _longest_start_sleep_s(template)
         > template.get("terminationGracePeriodSeconds", _GRACE_DEFAULT_S),
         Feature.LOOSE_NAMES: _has_loose_names(template) or any(one["name"] == RESERVED_NAME for one in containers),
+        Feature.UPLINK: "uplink" in template,
         Feature.TASK_SLOTS: POOL in template,
         Feature.LONG_SEARCH_LIST: len(searches) > SEARCHES_MAX or len(" ".join(searches)) > SEARCHES_MAX_CHARS,
     }

@@ -220,4 +220,6 @@ def _served(one: Attached) -> ServedInstance:
         ports=one.listens,
         udp_ports=one.datagrams,
         reach=one.reach,
+        uplink=one.uplink,
+        network=one.network,
     )

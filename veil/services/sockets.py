@@ -14,6 +14,9 @@ CONNECT_S = 2.0
 SILENT_S = 90.0
 """A machine that has vanished counts as gone after this time, also on a connection that is silent for hours."""
 
+YES, NO, NOBODY = b"+", b"-", b"x"
+"""The replica's node answers with one of these: go on; you may not; no program listens there."""
+
 _ASKED_S = 15
 
 

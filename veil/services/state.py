@@ -1,5 +1,6 @@
 """The node tells the process that serves its Instances all that it needs in one file, which it replaces as a whole."""
 
+import signal
 from pathlib import Path
 
 import msgspec
@@ -24,6 +25,16 @@ DIALS_OUT = 1
 
 HOST_PORTS = "services.entrances"
 """This file beside the state file lists the ports at which clients from outside are let in now, as JSON."""
+
+NEW_UPLINK = signal.SIGURG
+"""The node sends this when an Instance waits for the process to read the file. A process that is still starting ignores it."""
+
+
+class Uplink(msgspec.Struct, frozen=True):
+    """An Instance's address in another network, and the ranges that it reaches there (:mod:`veil.uplink`)."""
+
+    address: str
+    networks: tuple[str, ...]
 
 
 class SiteLimit(msgspec.Struct, frozen=True):
@@ -51,6 +62,9 @@ class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     udp_ports: tuple[int, ...] = ()
     reach: SiteLimit | None = None
     """None for an Instance without a dataset."""
+    uplink: Uplink | None = None
+    network: str = ""
+    """The path of its network namespace, if it has an uplink."""
 
     @property
     def workload(self) -> str:

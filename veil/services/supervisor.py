@@ -28,6 +28,7 @@ from veil.services.policies import Policies, policies_of
 from veil.services.state import (
     HOST_PORTS,
     LOG,
+    NEW_UPLINK,
     PORT,
     RECORDS,
     STATE,
@@ -164,6 +165,8 @@ class CarrierSupervisor:
         """Tells the process that exactly these Instances are here. Blocks. Raises OSError."""
         self._write(served=tuple(served))
         self._is_written = True
+        if any(one.uplink for one in self.served) and (process := read_record(self._record)) is not None:
+            process.send(NEW_UPLINK)
         self._on_served()
 
     def learn(
@@ -277,5 +280,5 @@ def _called(service: Service) -> Iterator[str]:
 
 def _version() -> str:
     """Returns a digest of the code that the process runs: another digest is another process."""
-    sources = sorted(Path(__file__).parent.rglob("*.py"))
+    sources = sorted(path for package in ("services", "uplink") for path in (Path(__file__).parents[1] / package).rglob("*.py"))
     return hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]

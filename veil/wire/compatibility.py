@@ -71,3 +71,4 @@ SLICED_DRAWS = ReleaseFeature((0, 8, 0))  # successive draws ask every node
 TAKEOVERS = ReleaseFeature((0, 8, 0))
 TASK_POOLS = ReleaseFeature((0, 8, 0))  # a replica can be a slot for tasks
 TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs
+UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another network

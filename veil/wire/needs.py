@@ -37,6 +37,8 @@ class Feature(StrEnum):
     """A pod cannot have the name of one of its hosts, headers, files or containers."""
     LONG_SEARCH_LIST = "long-search-list"
     TASK_SLOTS = "task-slots"
+    UPLINK = "uplink"
+    """Of machines, only those with containerd give it."""
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):

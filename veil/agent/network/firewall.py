@@ -19,7 +19,7 @@ from veil.outbound.inside import CLOSED, is_lan
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
 from veil.services.policies import Policies
-from veil.services.state import SiteLimit
+from veil.services.state import SiteLimit, Uplink
 from veil.setting_values import Destination
 
 REFUSED = "refused"
@@ -46,6 +46,10 @@ class Attached:
     ports: tuple[PortMapping, ...] = ()
     reach: SiteLimit | None = None
     """The site's limit, for an Instance with a dataset."""
+    uplink: Uplink | None = None
+    """An Instance with an uplink has no neighbours."""
+    network: str = ""
+    """The path of its network namespace, if it has an uplink."""
 
     @property
     def workload(self) -> str:
@@ -176,7 +180,8 @@ def rules(
     """
     everyone = sorted(attached, key=lambda one: one.address)
     members: dict[str, list[IPv4Address]] = {}
-    for one in everyone:
+    neighbours = [one for one in everyone if one.uplink is None]
+    for one in neighbours:
         members.setdefault(one.namespace, []).append(one.address)
     number = {namespace: position for position, namespace in enumerate(sorted(members))}
     workloads: dict[str, dict[str, list[IPv4Address]]] = {}
@@ -195,7 +200,7 @@ def rules(
         closed=_elements(closed),
         own=_elements(one.address for one in everyone if one.own),
         members="\n".join(f"chain members{at} {{ ip daddr {_set(members[name])} accept; }}" for name, at in number.items()),
-        neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in everyone),
+        neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in neighbours),
         narrowed=narrow.chains,
         limited=limited_chains(_limited(everyone, workloads), gateway_of(subnet)),
         narrow_leaving=_elements(narrow.leaving),

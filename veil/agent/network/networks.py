@@ -40,7 +40,8 @@ from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.machine.netns import make_namespace
 from veil.runtime.ports import PortMapping
 from veil.services.policies import FREE, Policies
-from veil.services.state import SiteLimit
+from veil.services.state import SiteLimit, Uplink
+from veil.services import catching
 from veil.setting_values import Destination
 from veil.slots import NamespaceSlots
 from veil.wire.names import is_host_name
@@ -74,6 +75,12 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The Instance's ports for UDP. Earlier versions wrote down only whether there are some."""
     reach: SiteLimit | msgspec.UnsetType = msgspec.UNSET
     """It is written only for an Instance with a dataset: earlier versions read no record that has it."""
+    uplink: Uplink | msgspec.UnsetType = msgspec.UNSET
+
+    @property
+    def own_address(self) -> str:
+        """The address that the Instance's programs have."""
+        return self.uplink.address if self.uplink else self.address
 
     @property
     def interface(self) -> str:
@@ -155,6 +162,8 @@ class RuntimeNetworks:
                 "this node's runtime cannot keep other organisations' instances out of its operator's networks",
                 hint="run it on a node with containerd",
             )
+        if network.uplink is not None:
+            raise ContainerFailed("this node's runtime gives no instance an uplink", hint="run it on a node with containerd")
         if network.shared:
             raise ContainerFailed(
                 "this node's runtime gives each container its own network, but this instance's containers have to share one",
@@ -254,11 +263,11 @@ class Networks:
 
     def addresses(self, instance: str) -> Addresses:
         """Returns the addresses of an Instance whose network was prepared."""
-        return Addresses(self._records[instance].address, str(self._ways.gateway))
+        return Addresses(self._records[instance].own_address, str(self._ways.gateway))
 
     def address_of(self, instance: str) -> str:
         """Returns the Instance's own address; empty while it has none."""
-        return record.address if (record := self._records.get(instance)) is not None else ""
+        return record.own_address if (record := self._records.get(instance)) is not None else ""
 
     def is_shared(self, instance: str) -> bool:
         """True if the Instance is on the bridge, where others reach it."""
@@ -303,6 +312,8 @@ class Networks:
                     raise
             self._unused.discard(instance)
             await self._name(network.namespace)
+            if network.uplink is not None:
+                await catching.wait_for_carrier(network.home / NAMESPACE)
 
     async def _attach_if_missing(self, network: Network) -> None:
         await self._read()
@@ -411,7 +422,7 @@ class Networks:
             if not self._ways.isolation.works:
                 await self._isolate()
         except VeilError as error:
-            if not network.own or network.reach is not None:
+            if not network.own or network.reach is not None or network.uplink is not None:
                 raise
             log.warning("%s gets a network that other containers on it can reach: %s", network.home.name, error.message)
             return self._ways.bridge
@@ -450,6 +461,8 @@ class Networks:
                 datagrams=record.datagrams if isinstance(record.datagrams, tuple) else (),
                 ports=record.ports,
                 reach=record.reach or None,
+                uplink=record.uplink or None,
+                network=str(self.home(instance) / NAMESPACE) if record.uplink else "",
             )
             for instance, record in self._records.items()
             if instance not in self._unmade
@@ -464,6 +477,8 @@ class Networks:
         await asyncio.to_thread(self._make, network, way)
         try:
             attached = await way.attach(home.name, home / NAMESPACE, network.ports)
+            if network.uplink is not None:
+                await catching.set_up(home / NAMESPACE, network.uplink, IPv4Address(attached.address), self._ways.gateway)
             record = _Record(
                 network.namespace,
                 network.names,
@@ -474,6 +489,7 @@ class Networks:
                 network.listens,
                 network.datagrams,
                 network.reach or msgspec.UNSET,
+                network.uplink or msgspec.UNSET,
             )
             await self._remember(home, record)
         except BaseException:
@@ -566,13 +582,15 @@ class Networks:
             on_bridge: {
                 instance: [host_line(one.address, name) for name in _called(one, on_bridge=on_bridge)]
                 for instance, one in neighbours.items()
+                if not one.uplink
             }
             for on_bridge in set(map(self._is_on_bridge, neighbours.values()))
         }
         for instance, reader in neighbours.items():
             on_bridge = self._is_on_bridge(reader)
-            lines = [line for other, theirs in seen[on_bridge].items() if other != instance for line in theirs]
-            lines += [host_line(reader.address, *_in_full(reader, name)) for name in _called(reader, on_bridge=on_bridge)]
+            others = {} if reader.uplink else seen[on_bridge]
+            lines = [line for other, theirs in others.items() if other != instance for line in theirs]
+            lines += [host_line(reader.own_address, *_in_full(reader, name)) for name in _called(reader, on_bridge=on_bridge)]
             _rewrite_hosts(self.home(instance), "".join([LOOPBACK_HOSTS, *sorted(lines)]).encode())
 
 
@@ -582,7 +600,7 @@ def _called(record: _Record, *, on_bridge: bool) -> list[str]:
     A reader with a link asks its node for workloads' names, which lead to every node. An Instance of an earlier version that
     lists ports for UDP is known here, too: nobody remembers which.
     """
-    asked = () if record.datagrams is True or on_bridge else record.names[1:2]
+    asked = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
     return [name for name in record.names if name not in asked and is_host_name(name)]
 
 
@@ -595,7 +613,7 @@ def _rewrite_hosts(home: Path, lines: bytes) -> None:
 
 def _in_full(record: _Record, name: str) -> tuple[str, ...]:
     """A replica that is known by its number has its name as `hostname -f` says it first: programs make their peers' of it."""
-    if name not in record.names[2:]:
+    if name not in record.names[2:] or record.uplink:
         return (name,)
     return f"{name}.{record.names[1]}.{record.namespace}.svc.cluster.local", name
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any, Literal
 
@@ -10,10 +11,12 @@ from veil.agent.volumes.host_lines import host_line
 from veil.manifest.datasets import datasets_of
 from veil.manifest.sidecars import lasting
 from veil.runtime.ports import BRIDGE, Mount, PortMapping
-from veil.services.state import SiteLimit
+from veil.services.state import SiteLimit, Uplink
 
 NAMESPACE, HOSTS, RESOLV, ALIASES = "netns", "hosts", "resolv.conf", "aliases"
 """These files are in the directory of an Instance's network."""
+
+UPLINK_NETWORKS_MAX = 32
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,6 +43,7 @@ class Network:
     """True if the runtime makes it, for each container its own."""
     reach: SiteLimit | None = None
     """The site's limit, for an Instance with a dataset."""
+    uplink: Uplink | None = None
 
     @property
     def asked(self) -> str:
@@ -72,11 +76,12 @@ def network_of(
 
     Raises KeyError, TypeError, ValueError.
     """
+    uplink = _uplink_of(template)
     if home is None:
         return None
     listed = [port for container in lasting(template) for port in container.get("ports") or ()]
     asked = template.get("network", "none")
-    if template.get("hostNetwork", False) or (asked == "none" and not listed):
+    if template.get("hostNetwork", False) or (asked == "none" and not listed and uplink is None):
         return None
     if asked not in ("none", "bridge"):
         raise ValueError("a network")
@@ -99,7 +104,17 @@ def network_of(
         shared=shared,
         by_runtime=by_runtime,
         reach=SiteLimit() if datasets_of(template) else None,
+        uplink=uplink,
     )
+
+
+def _uplink_of(template: Mapping[str, Any]) -> Uplink | None:
+    """Only the owner's node has validated the template."""
+    if (given := template.get("uplink")) is None:
+        return None
+    if datasets_of(template) or template.get("hostNetwork") or not 0 < len(given["networks"]) <= UPLINK_NETWORKS_MAX:
+        raise ValueError("an uplink")
+    return Uplink(str(IPv4Address(given["address"])), tuple(str(IPv4Network(one)) for one in given["networks"]))
 
 
 def aliases_of(template: Mapping[str, Any]) -> str:

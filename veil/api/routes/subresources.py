@@ -13,7 +13,7 @@ from veil.api.routes.backend import Backend
 from veil.api.routes.replies import SUCCESS, not_allowed, reply
 from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.status import Rejected
-from veil.api.streams import execs, forwards, logs
+from veil.api.streams import execs, forwards, logs, uplinks
 from veil.api.streams.attach import attach
 from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
 from veil.api.verbs import patched
@@ -84,6 +84,10 @@ class Subresources:
                 raise not_allowed()
             await self._backend.restarts.begin(instance, user=user)
             return reply(SUCCESS)
+        if target.subresource == "uplink":
+            if self._sources.uplinks is None:
+                raise NotFound("this node attaches to no uplinks")
+            return await uplinks.respond(request, self._sources.uplinks, instance, self._backend.closing)
         if target.subresource == "portforward":
             return await forwards.respond(
                 request, partial(self._sources.execs.open_port, instance, user=user), self._backend.closing

@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
 from veil.errors import LimitExceeded
@@ -253,6 +254,8 @@ def _network(template: dict[str, Any], path: Path) -> Iterator[Broken]:
             yield (*path, name), "hostNetwork is set: its programs resolve names as the machine does"
     if template.get("network") == "none" and listed:
         yield (*path, "network"), "the containers' ports would be unreachable: remove this field or the ports"
+    if "uplink" in template:
+        yield from _uplink(template, (*path, "uplink"), has_host_port=any(port.get("hostPort") for _, port in listed))
     taken: set[tuple[int, str]] = set()
     for where, port in listed:
         published = (port.get("hostPort", 0), port.get("protocol", "TCP"))
@@ -261,6 +264,25 @@ def _network(template: dict[str, Any], path: Path) -> Iterator[Broken]:
         if published in taken:
             yield (*where, "hostPort"), f"{published[0]}/{published[1]} appears twice"
         taken |= {published} if published[0] else set()
+
+
+def _uplink(template: dict[str, Any], path: Path, *, has_host_port: bool) -> Iterator[Broken]:
+    excluded = {
+        "hostNetwork": template.get("hostNetwork"),
+        "network: none": template.get("network") == "none",
+        "a hostPort": has_host_port,
+        "a dataset": any("dataset" in volume for volume in template.get("volumes", [])),
+    }
+    yield from ((path, f"cannot be combined with {what}") for what, is_set in excluded.items() if is_set)
+    try:
+        address = IPv4Address(template["uplink"]["address"])
+        for network in template["uplink"]["networks"]:
+            IPv4Network(network)
+    except ValueError:
+        yield path, "needs an IPv4 address and IPv4 ranges, such as 10.244.1.7 and 10.244.0.0/16"
+        return
+    if address.is_loopback or address.is_multicast or address.is_unspecified:
+        yield (*path, "address"), "must be an address that an interface can have"
 
 
 def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:

@@ -41,6 +41,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         auditor=protocols.auditing,
         drainer=core.work.draining,
         execs=protocols.execs,
+        uplinks=core.traffic.uplinks,
         use=protocols.use,
         rounds=protocols.rounds,
         drafts=PolicyDrafts(chain, state.projection, state.mesh),

@@ -45,7 +45,7 @@ from veil.runtime.ports import Runtime
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.merkle import leaf_hash
-from veil.wire.needs import MachineNeeds
+from veil.wire.needs import Feature, MachineNeeds
 from veil.wire.offers import NodeOffers
 from veil.wire.peers.tasks import TASKS
 from veil.wire.placement.rounds import Leaf
@@ -135,6 +135,8 @@ class MachineHosting:
         return not refuses_strangers(self._base.settings, self._runtime) or self._owns(workload)
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
+        if Feature.UPLINK in needs.features and self.services is None:
+            return False
         return self._grants.has(workload, needs)
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:

@@ -9,6 +9,7 @@ from veil.node.peers.callbacks import Calling
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import ServiceDirectory
+from veil.node.peers.uplinks import HomeUplinks
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,6 +19,7 @@ class Traffic:
     reachability: Reachability
     calling: Calling
     service_directory: ServiceDirectory
+    uplinks: HomeUplinks
 
 
 def make_traffic(base: Foundation, state: ClusterState, work: Execution) -> Traffic:
@@ -29,6 +31,7 @@ def make_traffic(base: Foundation, state: ClusterState, work: Execution) -> Traf
     )
     return Traffic(
         reachability=reachability,
+        uplinks=HomeUplinks(member, reachability, carrier, base.settings.services_listen),
         calling=Calling(member, reachability=reachability, carrier=carrier),
         service_directory=ServiceDirectory(
             member, access=state.view.access, store=state.store, reports=state.reports, carrier=carrier, reachability=reachability

@@ -89,6 +89,14 @@ class Reachability:
         self._closed = {peer: where for peer, where in self._closed.items() if peer in wanted}
         return [self._known[peer][0] for peer in wanted if peer in self._known]
 
+    async def of(self, peer: PeerId) -> ServiceAddress | None:
+        """Returns the address of one node, however long it takes to find."""
+        if peer not in self._looking and self._is_due(peer):
+            self._looking[peer] = asyncio.create_task(self._look(peer))
+        if peer in self._looking:
+            await asyncio.wait([self._looking[peer]])
+        return self._known[peer][0] if peer in self._known else None
+
     def _is_due(self, peer: PeerId) -> bool:
         known = self._known.get(peer)
         return known is None or peer in self._closed or self._clock.monotonic_s() - known[1] >= ADDRESS_S

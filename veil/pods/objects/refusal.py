@@ -14,6 +14,7 @@ _NEVER_GIVEN: dict[str, str] = {
     Feature.MANY_FAILURE_RULES: "a podFailurePolicy with this many rules",
     Feature.LONG_START_SLEEP: "a postStart sleep that is longer than the grace period",
     Feature.LOOSE_NAMES: "a name of a host, header, file or container that a pod cannot have",
+    Feature.UPLINK: "an uplink",
     Feature.TASK_SLOTS: "the slots of a TaskPool",
     Feature.LONG_SEARCH_LIST: "this many DNS search domains",
 }

@@ -29,7 +29,7 @@ log = logging.getLogger(__name__)
 AT_ONCE = 4
 """So many links are made at a time, and so many removed: the kernel changes links one by one, but waits for several together."""
 
-_NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _NEW_ROUTE = 16, 17, 18, 20, 24
+_NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _DELETE_ADDRESS, _NEW_ROUTE = 16, 17, 18, 20, 21, 24
 _IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_LINKINFO, _IFLA_NET_NS_FD, _IFLA_NUM_TX_QUEUES, _IFLA_NUM_RX_QUEUES = 1, 3, 18, 28, 31, 32
 _IFLA_INFO_KIND, _IFLA_INFO_DATA, _VETH_INFO_PEER = 1, 2, 1
 _IFA_LOCAL, _IFA_BROADCAST, _IFA_FLAGS, _IFA_F_NOPREFIXROUTE = 2, 4, 8, 0x200
@@ -133,6 +133,24 @@ class Links:
                     if error.errno != errno.ENODEV:
                         raise
         self._leases.give_back(id)
+
+
+async def put_address_first(namespace: Path, first: IPv4Address, link: IPv4Address, gateway: IPv4Address) -> None:
+    """Makes ``first`` the address that programs find on their interface and send from. ``link`` stays second. Raises OSError."""
+
+    def change() -> None:
+        with in_namespace(namespace, _routing) as inside:
+            index = _index(ask(inside, _about(INTERFACE)))
+            via = attribute(_RTA_GATEWAY, gateway.packed) + attribute(_RTA_PREFSRC, first.packed)
+            ask(
+                inside,
+                NetlinkMessage(_DELETE_ADDRESS, _address(index, link).body),  # and all routes with it
+                *(_address(index, one) for one in dict.fromkeys((first, link))),
+                _route(index, IPv4Network(gateway), _SCOPE_LINK),
+                _route(index, IPv4Network("0.0.0.0/0"), _SCOPE_UNIVERSE, via),
+            )
+
+    await to_the_end(change, f"address in {namespace}")
 
 
 def _routing() -> socket.socket:

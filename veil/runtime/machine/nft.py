@@ -18,13 +18,14 @@ import shutil
 import socket
 import struct
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 from veil import subprocesses
 from veil.errors import ContainerFailed, NotFound
 from veil.runtime.machine import netlink
 from veil.runtime.machine.netlink import NetlinkMessage
-from veil.runtime.machine.netns import in_new_thread, to_the_end
+from veil.runtime.machine.netns import in_namespace, in_new_thread, to_the_end
 
 PROGRAM = "nft"
 DEADLINE_S = 30.0
@@ -83,6 +84,11 @@ class FirewallTable:
 
     def _there(self, kernel: socket.socket) -> set[str]:
         return {name for name in _tables(kernel) if name.startswith(self._prefix)}
+
+
+async def load_into(namespace: Path, tables: str) -> None:
+    """Adds tables to another network namespace, with which they end. Raises NotFound, ContainerFailed, OSError."""
+    await to_the_end(lambda: in_namespace(namespace, lambda: asyncio.run(_nft("-f", "-", given=tables))), "nftables")
 
 
 def may_have_table(name: str) -> bool:

@@ -14,7 +14,7 @@ from veil.identity import peer_id_text
 from veil.services.encryption import client_context, peer_of
 from veil.services.meeting import COMES, Meetings, greeting
 from veil.services.relay import Failed, Stream
-from veil.services.sockets import CONNECT_S, dial, stream
+from veil.services.sockets import CONNECT_S, NO, YES, dial, stream
 from veil.services.state import ServiceAddress
 from veil.slots import NamespaceSlots
 from veil.types import NamespaceId, PeerId
@@ -38,8 +38,6 @@ AWAY_S = 5.0
 NO_ANSWER = "its machine does not answer"
 """The log has this for each program that has waited for a node in vain."""
 
-YES, NO, NOBODY = b"+", b"-", b"x"
-"""The replica's node answers with one of these: go on; you may not; no program listens there."""
 
 
 class Connections:

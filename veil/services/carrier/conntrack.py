@@ -32,7 +32,8 @@ class Flows:
         self._here = here
         self._socket: socket.socket | None = None
 
-    def _kernel(self) -> socket.socket:
+    def kernel(self) -> socket.socket:
+        """Returns the socket for the questions. They are about the network of the thread that calls this first."""
         if self._socket is None:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
             self._socket.settimeout(ANSWER_S)
@@ -44,7 +45,7 @@ class Flows:
         Raises OSError where the kernel does not say it."""
         answers = _tuple(_REPLY, self._here, client)
         request = _FAMILY + answers
-        kernel = self._kernel()
+        kernel = self.kernel()
         kernel.send(_HEADER.pack(_HEADER.size + len(request), _GET, _REQUEST, 0, 0) + request)
         reply = kernel.recv(_BUFFER_BYTES)
         _, kind, *_ = _HEADER.unpack_from(reply)

@@ -4,11 +4,13 @@ import asyncio
 import logging
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity
-from veil.services.carrier.connections import NO, NOBODY, POOLED_S, YES
+from veil.services.carrier.connections import POOLED_S
+from veil.services.sockets import NO, NOBODY, YES
+from veil.services.uplink_requests import requested_uplink
 from veil.services.carrier.datagrams import answer
 from veil.services.carrier.lookups import Lookups
 from veil.services.policies import ConnectionSource
@@ -30,11 +32,15 @@ INSTANCE_S = 1.5
 CONNECTIONS_MAX = 16384
 """How many connections all Instances of the node may have from other nodes at a time."""
 
+Attach = Callable[[Stream, PeerId, ReplicaKey], Awaitable[None]]
+"""Serves a member that asks for a replica's uplink."""
+
 
 class Incoming:
     """Serves other nodes' connections to one node. ``lookups`` returns what is known now."""
 
-    def __init__(self, identity: Identity, lookups: Callable[[], Lookups]) -> None:
+    def __init__(self, identity: Identity, lookups: Callable[[], Lookups], attach: Attach | None = None) -> None:
+        self._attach = attach
         self._identity = identity
         self._lookups = lookups
         self._open: Counter[bytes] = Counter()
@@ -63,6 +69,10 @@ class Incoming:
         try:
             if self.count >= CONNECTIONS_MAX:
                 raise LimitExceeded(f"CONNECTIONS_MAX={CONNECTIONS_MAX} connections are open")
+            if self._attach is not None and (uplink := self._uplink_in(data)) is not None:
+                on_identified(uplink[0])
+                await self._attach(shared, *uplink)
+                return False
             namespace, host, port, protocol = self._admit(data, on_identified)
             if self._open[namespace] >= namespace_share(CONNECTIONS_MAX):
                 raise LimitExceeded(f"the namespace has its share of CONNECTIONS_MAX={CONNECTIONS_MAX} connections")
@@ -84,6 +94,11 @@ class Incoming:
             self._open[namespace] -= 1
             if not self._open[namespace]:
                 del self._open[namespace]
+
+    def _uplink_in(self, data: bytes) -> tuple[PeerId, ReplicaKey] | None:
+        lookups = self._lookups()
+        cluster = ClusterId(lookups.state.cluster)
+        return requested_uplink(data, cluster=cluster, me=self._identity.peer_id, now_s=time.time(), members=lookups.members)
 
     def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[bytes, Callable[[], str], int, Protocol]:
         """Returns the Instance's namespace, what gives its address, its port and protocol, if the sender may go there.

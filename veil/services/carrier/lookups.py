@@ -147,7 +147,7 @@ class Lookups:
         self._unheard = {one.namespace for one in state.served} - heard
         self._named_ports = {_called(one): one.called for one in state.services}
         self._confined = {one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))}
-        self._confined |= {one.address for one in state.served if one.reach is not None}
+        self._confined |= {one.address for one in state.served if one.reach is not None or one.uplink is not None}
         self.names = Names(state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined)
         self._asker = {one.address: one for one in state.served}
         self._served = {one.instance: one for one in state.served}
@@ -166,6 +166,8 @@ class Lookups:
 
     def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | AddressGoal | None:
         """Returns where ``asker`` wants to go; None for what its namespace does not have, or does not let it reach."""
+        if asker.uplink is not None:
+            return None
         goal = self._goals.get(address)
         if goal is None:
             return self._address_goal(asker, IPv4Address(address)) if address and self._pod_network else None
@@ -227,6 +229,8 @@ class Lookups:
 
     def _open_to(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource) -> str:
         if one.reach is not None and not (one.reach.incoming and not source.client and source.workload in one.reach.workloads):
+            return ""
+        if one.uplink is not None:
             return ""
         is_let_in = one.hears(protocol, port) or (not source.client and one.namespace in self._open)
         return one.address if is_let_in else ""

@@ -38,10 +38,11 @@ from veil.services.carrier.outgoing import Outgoing
 from veil.services.carrier.resolver import NameResolver, bound
 from veil.services.carrier.sites import Sites
 from veil.services.carrier.takeover import REST_S, take_over
+from veil.services.carrier.uplinks import HostedUplinks
 from veil.services.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.relay import LIMIT_BYTES
-from veil.services.state import HOST_PORTS, LOG, PORT, RECORDS, CarrierState, StateFile
+from veil.services.state import HOST_PORTS, LOG, NEW_UPLINK, PORT, RECORDS, CarrierState, StateFile
 from veil.types import ClusterId
 
 log = logging.getLogger(__name__)
@@ -94,7 +95,9 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
     connections = Connections(lambda peer: lookups().address_of(peer), meetings)
     outgoing = Outgoing(identity, lookups, connections)
     datagrams = Datagrams(identity.peer_id, outgoing, connections, lookups, Flows((address, SERVICES_PORT)))
-    incoming, context = Incoming(identity, lookups), server_context(identity)
+    uplinks = HostedUplinks(lookups)
+    asyncio.get_running_loop().add_signal_handler(NEW_UPLINK, uplinks.sync)
+    incoming, context = Incoming(identity, lookups, uplinks.attach), server_context(identity)
     callbacks = WaitingConnections(context, incoming.serve)
     async with NameResolver(lambda: lookups().names).listening(address, NAMES_PORT):
         inside = await asyncio.start_server(
@@ -111,6 +114,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
         host_ports, sites = HostPorts(outgoing, lookups, path.with_name(HOST_PORTS)), Sites(outgoing, lookups, path.parent)
         while not terminated.is_set() and _is_needed(file):
             lookups.sync()
+            uplinks.sync()
             await host_ports.sync()
             await sites.sync()
             callbacks.sync(lookups().state.meetings)
@@ -119,6 +123,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
                 async with asyncio.timeout(LOOK_S):
                     await terminated.wait()
         host_ports.close()
+        uplinks.close()
         callbacks.close()
         meetings.close()
         if terminated.is_set():

@@ -181,6 +181,16 @@ class AddressOpen(Message, frozen=True, tag="veil/address-open.1"):
     ticket: Signed
 
 
+class UplinkOpen(Message, frozen=True, tag="veil/uplink-open.1"):
+    """Takes the place of a ServiceOpen when a home node attaches to a replica's uplink."""
+
+    to: Bytes32
+    at_s: UInt
+    object_id: Bytes32
+    generation: UInt
+    replica: Index
+
+
 class PreparedAnswer:
     """Holds a ServicesAnswer up to its ticket, which alone differs between askers, as canonical bytes and their running hash.
 

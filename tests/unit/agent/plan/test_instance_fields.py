@@ -43,6 +43,7 @@ ELSEWHERE = {
     "podFailurePolicy.": "tests/unit/manifest/test_job_policies.py, tests/unit/agent/test_tries.py",
     "volumes.dataset.": "needs a site: tests/unit/agent/test_datasets.py",
     "successPolicy.": "about all replicas together: tests/unit/rollout/test_work.py",
+    "uplink.": "needs a network namespace: tests/integration/services/test_uplink.py",
     "taskPool.": "the agent gets no slot, only its tasks: tests/unit/node/tasks/",
     "fencing": "decided before the agent is asked: tests/unit/placement/histories/test_fencing.py",
     "metadata.annotations": "for people: another one is another generation",

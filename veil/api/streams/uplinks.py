@@ -1,0 +1,45 @@
+"""The API passes the bytes of an Instance's uplink (:mod:`veil.uplink`) through a WebSocket, and reads none of them."""
+
+import asyncio
+from typing import Protocol
+
+from aiohttp import WSMsgType, web
+
+from veil.api.status import Rejected
+from veil.api.streams.forwards import MESSAGE_MAX_BYTES
+from veil.api.streams.websockets import PatientSocket
+from veil.services.relay import CHUNK_BYTES, Stream
+from veil.types import Obj
+from veil.uplink.frames import PROTOCOL
+from veil.uplink.sockets import until_one_ends
+
+
+class UplinkSource(Protocol):
+    async def attach(self, instance: Obj) -> Stream:
+        """Returns the stream of the Instance's uplink, which replaces any other. Raises Forbidden, NotFound, Unavailable."""
+        ...
+
+
+async def respond(request: web.Request, source: UplinkSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
+    """Passes bytes until either end goes, or the server closes. Raises Rejected, and as the source does."""
+    socket = PatientSocket(protocols=(PROTOCOL,), max_msg_size=MESSAGE_MAX_BYTES, compress=False)
+    if socket.can_prepare(request).protocol != PROTOCOL:
+        raise Rejected(400, "BadRequest", f"an uplink needs a WebSocket with the subprotocol {PROTOCOL}")
+    host = await source.attach(instance)
+
+    async def to_host() -> None:
+        while (message := await socket.receive()).type is WSMsgType.BINARY:
+            host.writer.write(message.data)
+            await host.writer.drain()
+
+    async def from_host() -> None:
+        while data := await host.reader.read(CHUNK_BYTES):
+            await socket.send_bytes(data)
+
+    try:
+        await socket.prepare(request)
+        await until_one_ends(to_host(), from_host(), closing.wait())
+    finally:
+        host.writer.transport.abort()
+    await socket.close()
+    return socket

@@ -1,0 +1,42 @@
+"""A home node attaches to an Instance's uplink, at the port where the Instance's host accepts connections for services."""
+
+import asyncio
+
+from veil.errors import Forbidden, MeshUnavailable, NotFound
+from veil.node.instances.location import placed
+from veil.node.peers.member import LocalMember
+from veil.node.peers.reachability import Reachability
+from veil.services.state import ServiceAddress
+from veil.services.supervisor import CarrierSupervisor
+from veil.services.relay import Failed, Stream
+from veil.services.uplink_requests import request_uplink
+from veil.types import Obj
+
+ATTACH_S = 20.0
+
+
+class HomeUplinks:
+    """Implements the API's UplinkSource. ``listen`` is where this node's own carrier listens, if it has one."""
+
+    def __init__(self, member: LocalMember, reachability: Reachability, carrier: CarrierSupervisor | None, listen: str) -> None:
+        self._member = member
+        self._reachability = reachability
+        self._carrier = carrier
+        host = listen.rpartition(":")[0]
+        self._own_host = "127.0.0.1" if host in ("", "0.0.0.0") else host  # noqa: S104 - nothing is bound
+
+    async def attach(self, instance: Obj) -> Stream:
+        """Returns the stream of the Instance's uplink. Raises Forbidden, NotFound, MeshUnavailable."""
+        (peer, key), me = placed(instance), self._member.identity
+        if me.peer_id not in self._member.projection.namespace(key.namespace_id).homes:
+            raise Forbidden("only a home node of the namespace attaches to an uplink", hint="ask one of its homePeers")
+        try:
+            async with asyncio.timeout(ATTACH_S):
+                found = ServiceAddress(peer=peer, hosts=(), port=0) if peer == me.peer_id else await self._reachability.of(peer)
+                if found is None:
+                    raise ConnectionError("it names no port for services")
+                if self._carrier is not None and not found.hosts and (found.token or peer == me.peer_id):
+                    found = ServiceAddress(peer=peer, hosts=(self._own_host,), port=self._carrier.port, token=found.token)
+                return await request_uplink(me, self._member.cluster, found, key)
+        except Failed as error:
+            raise MeshUnavailable(f"the Instance's node does not answer: {error}", hint="see `veil doctor`") from error

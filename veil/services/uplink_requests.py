@@ -1,0 +1,64 @@
+"""Sends and checks the request by which a home node attaches to an uplink. The host's carrier answers it."""
+
+import asyncio
+import time
+from collections.abc import Collection
+
+from veil.errors import Forbidden, NotFound
+from veil.identity import Identity
+from veil.services.encryption import client_context, peer_of
+from veil.services.meeting import COMES, greeting
+from veil.services.relay import Failed, Stream
+from veil.services.sockets import YES, dial, stream
+from veil.services.state import ServiceAddress
+from veil.services.tickets import CLOCKS_S
+from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
+from veil.wire.codec import decode, decode_one_of, encode
+from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen, ServiceOpen, UplinkOpen
+from veil.wire.signed import Signed, sign, verify_signature
+
+
+async def request_uplink(me: Identity, cluster: ClusterId, host: ServiceAddress, key: ReplicaKey) -> Stream:
+    """Returns the stream of a replica's uplink. Raises NotFound, OSError, EOFError."""
+    shared = await _connect(host)
+    try:
+        asked = UplinkOpen(to=host.peer, at_s=int(time.time()), object_id=key.object_id, generation=key.generation, replica=key.replica)
+        signed = encode(sign(me, cluster, asked))
+        shared.writer.write(len(signed).to_bytes(4) + signed)
+        if await shared.reader.readexactly(1) != YES:
+            raise NotFound("the Instance's node offers no uplink for it", hint="it needs the field uplink, and has to have started")
+    except BaseException:
+        shared.abort()
+        raise
+    return shared
+
+
+async def _connect(address: ServiceAddress) -> Stream:
+    error: Exception = ConnectionError("it is at none of its addresses")
+    for host in address.hosts:
+        try:
+            connection = await dial(host, address.port)
+            if address.token:
+                await asyncio.get_running_loop().sock_sendall(connection, greeting(COMES, address.token))
+            made = await stream(connection, client_context())
+        except Failed as failed:
+            error = failed
+            continue
+        if peer_of(made.writer) == address.peer:
+            return made
+        made.abort()
+    raise error
+
+
+def requested_uplink(
+    data: bytes, *, cluster: ClusterId, me: PeerId, now_s: float, members: Collection[PeerId]
+) -> tuple[PeerId, ReplicaKey] | None:
+    """Returns the member that asks and the replica; None for another request. Raises Forbidden, SignatureInvalid, WireInvalid."""
+    signed = decode(data, Signed, max_bytes=OPEN_MAX_BYTES)
+    asked = decode_one_of(signed.body, ServiceOpen, AddressOpen, UplinkOpen)
+    if not isinstance(asked, UplinkOpen):
+        return None
+    verify_signature(signed.signature, cluster, asked, by=PeerId(signed.signer))
+    if signed.signer not in members or asked.to != me or abs(now_s - asked.at_s) > CLOCKS_S:
+        raise Forbidden("it was signed by no member, for another node, or at another time")
+    return PeerId(signed.signer), ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
