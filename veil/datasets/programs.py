@@ -108,7 +108,9 @@ def of_the_machine(template: Mapping[str, Any]) -> list[str]:
     """Returns the fields of a template that would get around the node's firewall. No rule allows them."""
     containers = (*template.get("containers", ()), *(template.get("initContainers") or ()))
     has_port = any(port.get("hostPort") for container in containers for port in container.get("ports") or ())
-    return [name for name in ("hostNetwork", "hostPID", "hostIPC", "uplink") if template.get(name)] + (["hostPort"] if has_port else [])
+    return [name for name in ("hostNetwork", "hostPID", "hostIPC", "uplink") if template.get(name)] + (
+        ["hostPort"] if has_port else []
+    )
 
 
 def without_secrets(changes: Changes) -> Changes:

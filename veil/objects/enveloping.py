@@ -54,6 +54,8 @@ class Enveloping:
             self._require(compatibility.NAMED_ORGANISATIONS, organisations.FIELD)
         if gained := rules_gained(obj, live):
             self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
+        if "uplink" in (wanted.spec.get("template") or ()):
+            self._require(compatibility.UPLINKS, "uplink")
         require_room_for_rules(obj)
         if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)

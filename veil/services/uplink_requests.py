@@ -22,11 +22,15 @@ async def request_uplink(me: Identity, cluster: ClusterId, host: ServiceAddress,
     """Returns the stream of a replica's uplink. Raises NotFound, OSError, EOFError."""
     shared = await _connect(host)
     try:
-        asked = UplinkOpen(to=host.peer, at_s=int(time.time()), object_id=key.object_id, generation=key.generation, replica=key.replica)
+        asked = UplinkOpen(
+            to=host.peer, at_s=int(time.time()), object_id=key.object_id, generation=key.generation, replica=key.replica
+        )
         signed = encode(sign(me, cluster, asked))
         shared.writer.write(len(signed).to_bytes(4) + signed)
         if await shared.reader.readexactly(1) != YES:
-            raise NotFound("the Instance's node offers no uplink for it", hint="it needs the field uplink, and has to have started")
+            raise NotFound(
+                "the Instance's node offers no uplink for it", hint="it needs the field uplink, and has to have started"
+            )
     except BaseException:
         shared.abort()
         raise

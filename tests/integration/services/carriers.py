@@ -67,6 +67,8 @@ class Node:
                 instance=one.instance,
                 ports=one.listens,
                 udp_ports=one.datagrams,
+                uplink=one.uplink,
+                network=one.network,
             )
             for one in attached
         )

@@ -21,6 +21,8 @@ fencing:
   - tests/unit/placement/histories/test_fencing.py::test_a_workload_may_ask_to_run_on
 network:
   - tests/integration/agent/test_containerd_network.py::test_instances_reach_each_other_by_address_and_the_node_by_its_published_port
+uplink:
+  - tests/integration/services/test_uplink.py
 hostPID:
   - tests/unit/agent/machine/test_consent.py::test_the_machines_processes_are_the_operators_to_show
   - tests/integration/runtime/test_containerd_isolation.py::test_what_it_shares_of_the_machine

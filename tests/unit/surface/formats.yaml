@@ -313,6 +313,7 @@ messages:
     veil/services-answer.2: "76dbfc1"
     veil/services-patch.1: "0.8.0"
     veil/address-open.1: "0.8.0"
+    veil/uplink-open.1: "0.8.0"
     veil/patch.1: "0.8.0"
     veil/patch-step.1: "0.8.0"
     veil/named-service.2: "76dbfc1"

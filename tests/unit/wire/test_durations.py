@@ -36,6 +36,7 @@ UNBOUNDED = {
     "ServiceMeeting.until_s": MOMENT,
     "ServiceOpen.at_s": MOMENT,
     "AddressOpen.at_s": MOMENT,
+    "UplinkOpen.at_s": MOMENT,
     "ServiceTicket.until_s": MOMENT,
     "Steering.min_ready_s": OWN,
     "Steering.ttl_s": OWN,

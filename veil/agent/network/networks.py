@@ -39,9 +39,9 @@ from veil.runtime.machine.links import Links
 from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.machine.netns import make_namespace
 from veil.runtime.ports import PortMapping
+from veil.services import catching
 from veil.services.policies import FREE, Policies
 from veil.services.state import SiteLimit, Uplink
-from veil.services import catching
 from veil.setting_values import Destination
 from veil.slots import NamespaceSlots
 from veil.wire.names import is_host_name

@@ -2,13 +2,13 @@
 
 import asyncio
 
-from veil.errors import Forbidden, MeshUnavailable, NotFound
+from veil.errors import Forbidden, MeshUnavailable
 from veil.node.instances.location import placed
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
+from veil.services.relay import Failed, Stream
 from veil.services.state import ServiceAddress
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.relay import Failed, Stream
 from veil.services.uplink_requests import request_uplink
 from veil.types import Obj
 

@@ -24,7 +24,7 @@ from veil.pods.instances.hindrances import NO_POD_S, Hindrance, Obstacle
 from veil.pods.instances.image_pins import ImagePins
 from veil.pods.instances.views import InstanceView
 from veil.pods.instances.workloads import InstanceWorkloads
-from veil.pods.network.pod_network import PodNetwork
+from veil.pods.network.pod_network import GatewayNetwork
 from veil.pods.objects.claims import claim_name
 from veil.pods.objects.instance import objects_of
 from veil.pods.objects.surroundings import PodSurroundings
@@ -43,7 +43,7 @@ WAIT_S = 1.0
 class InstanceNetworks(Protocol):
     """Names the part of :class:`veil.pods.network.networks.PodNetworks` that the agent uses."""
 
-    async def prepare(self, desired: DesiredInstance) -> PodNetwork: ...
+    async def prepare(self, desired: DesiredInstance) -> GatewayNetwork: ...
 
     async def set_address(self, key: ReplicaKey, address: str) -> None: ...
 
@@ -110,7 +110,7 @@ class PodStarts:
         await self._workloads.switch(view.controller, runs=True)
         return StartDelay(WAIT_S)
 
-    async def _create(self, desired: DesiredInstance, plan: InstancePlan, template: str, network: PodNetwork) -> StartDelay:
+    async def _create(self, desired: DesiredInstance, plan: InstancePlan, template: str, network: GatewayNetwork) -> StartDelay:
         key = desired.key
         try:
             if (pins := self._pins.of(key, plan)) is None:
@@ -156,7 +156,7 @@ class PodStarts:
             trouble.until_s - self._clock.now_s(), trouble.reason, trouble.message, None if is_the_images else hindrance
         )
 
-    async def _prepare(self, desired: DesiredInstance) -> PodNetwork:
+    async def _prepare(self, desired: DesiredInstance) -> GatewayNetwork:
         network = await self._networks.prepare(desired)
         self._prepared[desired.key] = desired
         return network

@@ -20,7 +20,7 @@ from veil.pods.kinds import NETWORK_POLICIES, SERVICES
 from veil.pods.marks import PodRole
 from veil.pods.namespace import NamespaceObjects
 from veil.pods.network.kept import KeptObjects
-from veil.pods.network.pod_network import PodNetwork, asked_network, pod_network
+from veil.pods.network.pod_network import GatewayNetwork, asked_network, pod_network
 from veil.pods.network.policies import OutsideRules, instance_policy, outward
 from veil.pods.network.routing import (
     NO_ROOM,
@@ -97,7 +97,7 @@ class PodNetworks:
         self._done: object = None
         """What the last whole pass was made for."""
 
-    async def prepare(self, desired: DesiredInstance) -> PodNetwork:
+    async def prepare(self, desired: DesiredInstance) -> GatewayNetwork:
         """Isolates an Instance before it has a pod, and returns the fields that its pod needs. Idempotent.
 
         Raises InvalidInput for a malformed template; ContainerFailed and RuntimeUnavailable may pass.

@@ -31,7 +31,7 @@ KNOCK_LIMITS_LEAST = {"cpu": "250m", "memory": "128Mi"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PodNetwork:
+class GatewayNetwork:
     """Holds the fields of a pod that are about its network."""
 
     address: str
@@ -60,15 +60,15 @@ def asked_network(desired: DesiredInstance) -> Network | None:
         raise InvalidInput("the template's network settings are invalid") from error
 
 
-def pod_network(network: Network | None, settings: KubernetesSettings, *, own: bool, gateway: str) -> PodNetwork:
+def pod_network(network: Network | None, settings: KubernetesSettings, *, own: bool, gateway: str) -> GatewayNetwork:
     """Returns the fields for a pod whose namespace reaches the gateway at the address ``gateway``."""
     if network is None and own:
-        return PodNetwork(address=gateway, dns_config=_dns_config(""))
+        return GatewayNetwork(address=gateway, dns_config=_dns_config(""))
     is_open, is_closed = f"{knock.OPEN}={gateway}:{OPEN_PORT}", f"{knock.CLOSED}={gateway}:{CLOSED_PORT}"
     arguments = ["await", str(OWN_GATE_S), is_open] if own else ["expect", "0", is_open, is_closed]
     # The node's own search domains are the cluster's, so no namespace gets them.
     text = network.wishes.applied(names_conf(IPv4Address(gateway), network.namespace, own=False)) if network else ""
-    return PodNetwork(
+    return GatewayNetwork(
         address=gateway,
         dns_config=_dns_config(text),
         gate=knocking(GATE, arguments, settings, own=own),

@@ -39,7 +39,6 @@ NO_ANSWER = "its machine does not answer"
 """The log has this for each program that has waited for a node in vain."""
 
 
-
 class Connections:
     """Makes and pools one node's connections to others. ``address_of`` returns where another node accepts them now."""
 

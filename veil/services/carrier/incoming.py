@@ -9,13 +9,13 @@ from collections.abc import Awaitable, Callable
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity
 from veil.services.carrier.connections import POOLED_S
-from veil.services.sockets import NO, NOBODY, YES
-from veil.services.uplink_requests import requested_uplink
 from veil.services.carrier.datagrams import answer
 from veil.services.carrier.lookups import Lookups
 from veil.services.policies import ConnectionSource
 from veil.services.relay import LIMIT_BYTES, Failed, Stream, relay
+from veil.services.sockets import NO, NOBODY, YES
 from veil.services.tickets import check
+from veil.services.uplink_requests import requested_uplink
 from veil.slots import namespace_share
 from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol

@@ -13,12 +13,12 @@ from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.runtime.machine.listening import diagnosis_socket, listening_at
 from veil.runtime.machine.netns import in_namespace
-from veil.services.sockets import NO, NOBODY, YES
 from veil.services.carrier.conntrack import Flows
 from veil.services.carrier.lookups import Lookups
 from veil.services.carrier.outgoing import meant
 from veil.services.catching import CATCHER, catch_all
 from veil.services.relay import CHUNK_BYTES, Stream
+from veil.services.sockets import NO, NOBODY, YES
 from veil.services.state import ServedInstance
 from veil.types import PeerId, ReplicaKey
 from veil.uplink.frames import CATCH_ALL, PORTS, TCP, UDP, FlowTarget, OpenPorts, packed_ports

@@ -18,6 +18,9 @@ rules:
   - { apiGroups: [""], resources: [namespaces], verbs: [get], resourceNames: [kube-system] }
   - { apiGroups: [""], resources: [services], verbs: [get], resourceNames: [kubernetes, veil-virtual-node] }
   - { apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [extension-apiserver-authentication] }
+  - { apiGroups: [""], resources: [services], verbs: [list, watch], resourceNames: [kubernetes] }
+  - { apiGroups: [""], resources: [nodes], verbs: [list, watch] }
+  - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, watch] }
   - { apiGroups: [apps], resources: [deployments/scale], verbs: [patch], resourceNames: [veil-virtual-node] }
   - { apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create] }
   - { apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create] }
@@ -42,6 +45,9 @@ rules:
   - { apiGroups: [""], resources: [configmaps, secrets], verbs: [get] }
   - { apiGroups: [""], resources: [services], verbs: [list, watch] }
   - { apiGroups: [""], resources: [pods], verbs: [create, patch] }
+  - { apiGroups: [""], resources: [pods/status], verbs: [patch] }
+  - { apiGroups: [""], resources: [secrets], verbs: [create] }
+  - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [create, delete] }
 {{- range $name, $_ := .Values.namespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -21,7 +21,7 @@ _IN_PLACE = "in_place makes files or variables of it, which count here: tests/un
 _ALWAYS = "what it can ask for is always so"
 
 REFUSED = {
-    *("hostNetwork", "hostPID", "hostIPC", "containers.ports.hostPort", "taskPool.selector"),
+    *("hostNetwork", "hostPID", "hostIPC", "containers.ports.hostPort", "taskPool.selector", "uplink.address", "uplink.networks"),
     *(f"volumes.{name}" for name in ("hostPath.path", "hostPath.type", "nfs.server", "nfs.path", "nfs.readOnly")),
 }
 """test_refusal.py has each but the slot of a pool."""

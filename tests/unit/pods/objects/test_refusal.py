@@ -62,6 +62,7 @@ CASES: dict[str, tuple[Obj, Obj]] = {
         {"hostAliases": [{"ip": "192.0.2.1", "hostnames": ["my_db"]}]},
         {"hostAliases": [{"ip": "192.0.2.1", "hostnames": ["My-db"]}]},
     ),
+    "an uplink": ({"uplink": {"address": "10.244.0.7", "networks": ["10.244.0.0/16"]}}, {}),
     "header": (one(readinessProbe={"httpGet": HEADER}, ports=[{"containerPort": 80}]), {}),
     "file": ({"volumes": [{"name": "a", "configMap": {"name": "a", "items": [{"key": "a", "path": "..data"}]}}]}, {}),
     "container that": ({"containers": [container("veil-gate")]}, {"containers": [container("gate")]}),

@@ -1,0 +1,141 @@
+"""The host's end of an uplink: a real namespace, rules, carrier and TLS. The test is the home node and the stand-in."""
+
+import asyncio
+import shutil
+import socket
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from bench.mesh.wires import Wire
+from tests.doubles.waiting import ENOUGH_S, until
+from tests.integration.agent.company import REFUSED, Company, at, company, reach
+from tests.integration.services.carriers import CLUSTER, HOME, Node
+from veil.agent.plan.network_spec import Network
+from veil.errors import NotFound
+from veil.identity import Identity
+from veil.services.relay import Stream
+from veil.services.state import Uplink
+from veil.services.uplink_requests import request_uplink
+from veil.types import Generation, ReplicaKey
+from veil.uplink.frames import CATCH_ALL, TCP, UDP, FlowTarget, OpenPorts, ports_in
+from veil.uplink.multiplexer import Multiplexer
+from veil.uplink.sockets import connected, new_socket
+from veil.wire.objects import object_id
+
+pytestmark = [
+    pytest.mark.runtime,
+    pytest.mark.skipif(shutil.which("nft") is None, reason="no nft: apt-get install nftables"),
+]
+
+UPLINK = Uplink("10.244.1.7", ("10.244.0.0/16", "10.96.0.0/12"))
+KEY = ReplicaKey(object_id("team-a", "pod"), Generation(1), 0)
+MEMBER = Identity.generate()
+
+
+class FarEnd:
+    """Answers each flow with its target."""
+
+    def __init__(self, stack: ExitStack) -> None:
+        self.ports: OpenPorts = frozenset()
+        self.flows = Multiplexer(self._dial, lambda _, body: setattr(self, "ports", ports_in(body)), is_host=False)
+        self._stack = stack
+        stack.callback(self.flows.close)
+
+    def _pair(self, protocol: int) -> tuple[socket.socket, socket.socket]:
+        near, far = socket.socketpair(type=socket.SOCK_STREAM if protocol == TCP else socket.SOCK_DGRAM)
+        near.setblocking(False)
+        far.setblocking(False)
+        return near, self._stack.enter_context(far)
+
+    async def _dial(self, target: FlowTarget) -> socket.socket:
+        near, far = self._pair(target.protocol)
+        far.send(f"{target.address}:{target.port}".encode())
+        return near
+
+    def connect(self, address: str, port: int) -> socket.socket:
+        near, far = self._pair(TCP)
+        self.flows.carry(FlowTarget(TCP, address, port), near)
+        return far
+
+    async def serve(self, stream: Stream) -> None:
+        self.flows.attach(stream.writer)
+        while data := await stream.reader.read(1 << 16):
+            self.flows.feed(data)
+
+
+@pytest.fixture
+def lan() -> Iterator[Company]:
+    with company(nodes=1) as made:
+        yield made
+
+
+@pytest.fixture
+async def node(lan: Company, tmp_path: Path) -> AsyncIterator[Node]:
+    made = Node(tmp_path / "host", lan.nodes[0])
+    made.learn([made], ready=False, members=[SimpleNamespace(identity=one) for one in (HOME, MEMBER)])
+    made.start()
+    yield made
+    await made.close()
+
+
+async def heard(connection: socket.socket) -> bytes:
+    return await asyncio.wait_for(asyncio.get_running_loop().sock_recv(connection, 99), ENOUGH_S)
+
+
+async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node: Node) -> None:
+    home, loop = node.networks.home(KEY.text), asyncio.get_running_loop()
+    with node.wire.inside():
+        await node.networks.prepare(Network(home=home, namespace="team-a", names=("pod-1-0", "pod"), uplink=UPLINK))
+    pod, neighbour = at(home / "netns"), await node.attach("team-a", "db")
+    assert node.networks.addresses(KEY.text).own == UPLINK.address
+    assert f"{UPLINK.address} pod" in " ".join((home / "hosts").read_text().split())
+    assert [("pod" in one.read_text()) + ("db" in one.read_text()) for one in home.parent.glob("*/hosts")] == [1, 1]
+
+    with ExitStack() as stack:
+
+        def made(protocol: int, end: Wire = pod) -> socket.socket:
+            with end.inside():
+                return stack.enter_context(new_socket(protocol))
+
+        def listener(address: str, end: Wire = pod) -> tuple[socket.socket, int]:
+            (one := made(TCP, end)).bind((address, 0))
+            one.listen()
+            return one, one.getsockname()[1]
+
+        early, question = await connected(made(TCP), "10.96.0.9", 80), await connected(made(UDP), "10.96.0.10", 53)
+        question.send(b"?")
+        assert early.getsockname()[0] == UPLINK.address
+
+        with lan.lan.inside():
+            with pytest.raises(NotFound):
+                await request_uplink(MEMBER, CLUSTER, node.door(), KEY)
+            stream = await request_uplink(HOME, CLUSTER, node.door(), KEY)
+        far = FarEnd(stack)
+        serving = asyncio.create_task(far.serve(stream))
+        assert (await heard(early), await heard(question)) == (b"10.96.0.9:80", b"10.96.0.10:53"), "both were held"
+
+        (_, private), (server, port) = listener("127.0.0.1"), listener("0.0.0.0")
+        await until(lambda: far.ports == {(TCP, port)})
+        assert await heard(far.connect("127.0.0.1", private)) == b""
+        far.connect(UPLINK.address, port).send(b"hello")
+        assert await heard(stack.enter_context((await loop.sock_accept(server))[0])) == b"hello"
+
+        links = {one.workload: one.address for one in node.supervisor.served}
+        assert reach(neighbour, links["pod"], port) == REFUSED
+        assert reach(pod, links["db"], listener("0.0.0.0", neighbour)[1]) == REFUSED
+
+        site, port = listener("0.0.0.0", lan.internet)
+        (await connected(made(TCP), lan.internet.address, port)).send(b"direct")
+        assert await heard(stack.enter_context((await loop.sock_accept(site))[0])) == b"direct"
+        site.close()
+        far.flows.send(CATCH_ALL)
+        await until(lambda: reach(pod, lan.internet.address, port, timeout_s=0.2) != REFUSED)
+        assert await heard(await connected(made(TCP), lan.internet.address, port)) == f"{lan.internet.address}:{port}".encode()
+
+        node.learn([node], ready=False)
+        assert (await asyncio.wait([serving], timeout=ENOUGH_S))[0], "the stream ends with its node's membership"
+        serving.exception()
