@@ -12,7 +12,7 @@ import pytest
 
 from bench.mesh.wires import Wire
 from tests.doubles.waiting import ENOUGH_S, until
-from tests.integration.agent.company import REFUSED, Company, at, company, reach
+from tests.integration.agent.company import INTERNET, REFUSED, Company, at, company, reach, run
 from tests.integration.services.carriers import CLUSTER, HOME, Node
 from veil.agent.plan.network_spec import Network
 from veil.errors import NotFound
@@ -77,7 +77,6 @@ def lan() -> Iterator[Company]:
 async def node(lan: Company, tmp_path: Path) -> AsyncIterator[Node]:
     made = Node(tmp_path / "host", lan.nodes[0])
     made.learn([made], ready=False, members=[SimpleNamespace(identity=one) for one in (HOME, MEMBER)])
-    made.start()
     yield made
     await made.close()
 
@@ -88,8 +87,10 @@ async def heard(connection: socket.socket) -> bytes:
 
 async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node: Node) -> None:
     home, loop = node.networks.home(KEY.text), asyncio.get_running_loop()
-    with node.wire.inside():
-        await node.networks.prepare(Network(home=home, namespace="team-a", names=("pod-1-0", "pod"), uplink=UPLINK))
+    network = Network(home=home, namespace="team-a", names=("pod-1-0", "pod"), uplink=UPLINK)
+    await node.networks.attach(network)
+    node.start()  # in the tests it sees no later mounts
+    await node.networks.prepare(network)
     pod, neighbour = at(home / "netns"), await node.attach("team-a", "db")
     assert node.networks.addresses(KEY.text).own == UPLINK.address
     assert f"{UPLINK.address} pod" in " ".join((home / "hosts").read_text().split())
@@ -128,13 +129,10 @@ async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node
         assert reach(neighbour, links["pod"], port) == REFUSED
         assert reach(pod, links["db"], listener("0.0.0.0", neighbour)[1]) == REFUSED
 
-        site, port = listener("0.0.0.0", lan.internet)
-        (await connected(made(TCP), lan.internet.address, port)).send(b"direct")
-        assert await heard(stack.enter_context((await loop.sock_accept(site))[0])) == b"direct"
-        site.close()
+        assert reach(pod, INTERNET, 80).startswith("company")
         far.flows.send(CATCH_ALL)
-        await until(lambda: reach(pod, lan.internet.address, port, timeout_s=0.2) != REFUSED)
-        assert await heard(await connected(made(TCP), lan.internet.address, port)) == f"{lan.internet.address}:{port}".encode()
+        await until(lambda: "everything" in run("nsenter", f"--net={home / 'netns'}", "nft", "list", "tables"))
+        assert await heard(await connected(made(TCP), INTERNET, 80)) == f"{INTERNET}:80".encode()
 
         node.learn([node], ready=False)
         assert (await asyncio.wait([serving], timeout=ENOUGH_S))[0], "the stream ends with its node's membership"

@@ -1,7 +1,7 @@
 """The stand-in ends the Pod's TLS to the API, and puts its own token in place of the dummy.
 
-Each request has a connection of its own, and only its head is rewritten. The rest passes unread, so watches and upgrades work, and
-no dispute about a body's length can move the token into an object that the host reads back.
+Each request has a connection of its own, and only its head is rewritten. The rest passes unread, so watches and upgrades work,
+and no dispute about a body's length can move the token into an object that the host reads back.
 """
 
 import asyncio
