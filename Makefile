@@ -27,11 +27,11 @@ demo: setup ## a 3-node cluster on this machine, a workload placed under encrypt
 test: setup ## lint, types, the unit tests, and one real path through everything (five minutes at most)
 	@$(SUITE) quick
 
-test-rest: setup ## what `make test-all` adds to that: long simulations, each part against the real thing, clusters, upgrades
+test-rest: setup ## what CI adds to that: long simulations, each part against the real thing, clusters, upgrades
 	@$(SUITE) rest
 
-test-all: setup ## every test but the slow proofs below (50 minutes at most; root, Go and micromamba)
-	@$(SUITE) quick rest
+test-all: setup ## every test but the slow proofs below (an hour at most; root, Go and micromamba)
+	@$(SUITE) quick rest conformance
 
 lint: setup ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
 	@$(BIN)/ruff check .

@@ -5,6 +5,9 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 bench-tasks: setup .setup/kubernetes ## 500 short Pods in a TaskPool, beside Kubernetes (6 minutes; OPTIONS=; root)
 	@$(BIN)/python -m bench.tasks --beside kubernetes $(OPTIONS)
 
+bench-virtual-node: setup $(PAIR) ## how much later a Pod starts on the node `veil` than on a real node (five minutes; OPTIONS=; root)
+	@$(BIN)/python -m bench.virtual_node $(OPTIONS)
+
 bench-isolation: setup ## whether connections slip through while the firewall's rules change, and how long 1,000 instances' take (a minute; root)
 	@$(BIN)/python -m bench.isolation
 

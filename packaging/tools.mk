@@ -81,10 +81,22 @@ $(COMETBFT): | .setup/cometbft/modules
 $(CONTAINERD_PROGRAMS): | .setup/containerd/modules
 .setup/kube-router/bin/kube-router: | .setup/kube-router/modules
 # These flags leave out what takes the compiler longest. `veil chain install` uses the same.
+GO_QUICK := -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
 $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 	@echo "==> $(@F) in $(@D)"; \
 		GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
-		go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w' $(GO_PACKAGES_$(TOOL))
+		go install $(GO_QUICK) $(GO_PACKAGES_$(TOOL))
+
+# Kubernetes' conformance tests, what runs them, and what their images hold. One setting for all, so a package is compiled once.
+SUITE_GO := CGO_ENABLED=0 GOGC=400 nice go -C bench/virtual_node/suite
+.setup/conformance: | .setup
+	@command -v go >/dev/null || { echo "Go is not installed, and it builds $(TOOL): see https://go.dev/doc/install" >&2; exit 1; }
+	@echo "==> e2e.test, ginkgo, agnhost and pause in $@"
+	@$(SUITE_GO) test -c -vet=off $(GO_QUICK) -o $(CURDIR)/$@.new/e2e.test
+	@$(SUITE_GO) build $(GO_QUICK) -o $(CURDIR)/$@.new/ tool
+	@source=$$($(SUITE_GO) list -m -f '{{.Dir}}' k8s.io/kubernetes) && $(CC) -Os -static -o $@.new/pause $$source/build/pause/linux/pause.c && \
+		install -m 644 $$source/test/images/agnhost/porter/localhost.* $@.new
+	@mv $@.new $@
 
 # ------------------------------------------------------------------ from PyPI and npm, by their lock files
 # An environment of its own: slither needs a web3 before 8.
@@ -119,7 +131,8 @@ $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 	@touch $@
 
 # Programs that drive Kubernetes, each with packages of its own.
-.setup/programs/%: tests/programs/%.txt | .setup/venv
+vpath %.txt tests/programs tests/virtual_node
+.setup/programs/%: %.txt | .setup/venv
 	@echo "==> $* in $@"
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
 	@touch $@

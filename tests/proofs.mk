@@ -47,6 +47,13 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
 
+PAIR := .setup/kubernetes .setup/clients image
+test-virtual-node: setup $(PAIR) .setup/enforcer .setup/programs/jupyterhub .setup/programs/dask-operator ## Veil as a node of a real Kubernetes: Pods, network, trust, faults, JupyterHub, Dask's operator (root)
+	@$(PYTEST) tests/virtual_node --ignore tests/virtual_node/test_conformance.py
+
+test-conformance: setup $(PAIR) .setup/conformance ## Kubernetes' 91 [sig-node] conformance tests with Veil as the only worker (a quarter of an hour; Go builds them first; FOCUS= some; root)
+	@$(BIN)/python -m bench.virtual_node.conformance --focus "$${FOCUS:-}"
+
 PROGRAMS := $(patsubst tests/%.txt,.setup/%,$(wildcard tests/programs/*.txt)) .setup/programs/snakemake/wheels .setup/nextflow
 test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio ## Nextflow, Snakemake, Airflow, stern and Dask drive a cluster (ten minutes; Java, Maven; root)
 	@$(PYTEST) tests/programs
@@ -84,7 +91,7 @@ fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its la
 	@$(BIN)/python -m pytest -s tests/fire
 
 soak-seeds: setup ## `make test-all` with a fresh seed (SEED= replays)
-	@$(FRESH) $(SUITE) quick rest
+	@$(FRESH) $(SUITE) quick rest conformance
 
 soak-storms: setup ## `make storms` with four organisations for an hour (MINUTES=, SEED= replays; root)
 	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py

@@ -120,6 +120,16 @@ class KubernetesMachine:
                 start_new_session=True,
             )
 
+    def kill(self, program: str) -> None:
+        """Ends a daemon at once."""
+        psutil.Process(self.pids()[program]).kill()
+        self._daemons.pop(program).wait()
+
+    def start_again(self, program: str) -> None:
+        """Starts a daemon that was killed. One that runs stays."""
+        if program not in self._daemons:
+            self.start(program, *self._arguments[program])
+
     def run(self, *command: str) -> str:
         """Returns what the command printed. Raises NodeUnavailable when it fails."""
         done = subprocess.run(

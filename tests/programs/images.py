@@ -5,7 +5,8 @@ import sys
 import sysconfig
 import tarfile
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from gzip import compress
 from io import BytesIO
 from pathlib import Path
@@ -16,10 +17,11 @@ from veil.runtime.images.oci import sha256
 
 PROGRAMS = ROOT / ".setup" / "programs"
 BASH = {"/bin/bash": Path("/bin/bash")}
+PYTHON_VARIABLES = (f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/packages")
 
 
-def load(cluster: Cluster, name: str, files: Mapping[str, Path], variables: Iterable[str] = ()) -> None:
-    """Gives every node an image with busybox, with ``files`` (or directories) by their paths in it, and with their libraries."""
+def layer_with(files: Mapping[str, Path], links: Mapping[str, str] | None = None, setuid: Container[str] = ()) -> PackedLayer:
+    """Returns a layer with busybox, with ``files`` (or directories) by their paths in it, and with their libraries."""
     linked = [one for file in files.values() for one in (file.rglob("*.so") if file.is_dir() else [file])]
     listed = subprocess.run(["ldd", *linked], capture_output=True, text=True, check=False).stdout.split()
     libraries = {word: Path(word) for word in listed if word.startswith(("/lib", "/usr/lib")) and not word.endswith(":")}
@@ -28,21 +30,44 @@ def load(cluster: Cluster, name: str, files: Mapping[str, Path], variables: Iter
         for entry in base:
             out.addfile(entry, base.extractfile(entry) if entry.isreg() else None)
         for path, file in {**libraries, **files}.items():
-            out.add(file.resolve(), path)
-    packed = PackedLayer(sha256(layer.getvalue()), compress(layer.getvalue(), 1))
+            out.add(file.resolve(), path, filter=_as_root if path in setuid else None)
+        for path, target in (links or {}).items():
+            link = tarfile.TarInfo(path.lstrip("/"))
+            link.type, link.linkname = tarfile.SYMTYPE, target
+            out.addfile(link)
+    return PackedLayer(sha256(layer.getvalue()), compress(layer.getvalue(), 0))
+
+
+@contextmanager
+def archive_of(layer: PackedLayer, variables: Iterable[str] = (), **config: object) -> Iterator[Path]:
+    """Yields an OCI layout tar. ``config`` has fields of an image's configuration."""
     with tempfile.TemporaryDirectory() as directory:
-        config = {"Entrypoint": [], "Env": ["PATH=/bin:/usr/bin:/packages/bin", *variables]}
-        write_image(image := Path(directory, "image.tar"), packed, config)
+        whole = {"Entrypoint": [], "Env": ["PATH=/bin:/usr/bin:/packages/bin", *variables], **config}
+        write_image(image := Path(directory, "image.tar"), layer, whole)
+        yield image
+
+
+def python_with(packages: Path) -> dict[str, Path]:
+    """Returns the files of bash, this Python and ``packages``. Their scripts name the Python that installed them."""
+    python, library = Path(sys.executable), Path(sysconfig.get_path("stdlib"))
+    interpreters = dict.fromkeys(("/bin/python", *map(_interpreter_of, (packages / "bin").glob("[!_]*"))), python)
+    return BASH | interpreters | {str(library): library, "/packages": packages}
+
+
+def load(cluster: Cluster, name: str, files: Mapping[str, Path], variables: Iterable[str] = ()) -> None:
+    """Gives every node an image of :func:`layer_with`."""
+    with archive_of(layer_with(files), variables) as image:
         for node in cluster.members.values():
             cluster.veil("image", "load", str(image), "--name", name, "--dir", node["directory"])
 
 
 def load_python(cluster: Cluster, name: str, packages: Path, variables: Iterable[str] = ()) -> None:
-    """Loads an image with bash, this Python and ``packages``. Their scripts name the Python that installed them."""
-    python, library = Path(sys.executable), Path(sysconfig.get_path("stdlib"))
-    interpreters = dict.fromkeys(("/bin/python", *map(_interpreter_of, (packages / "bin").glob("[!_]*"))), python)
-    files = BASH | interpreters | {str(library): library, "/packages": packages}
-    load(cluster, name, files, [f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/packages", *variables])
+    load(cluster, name, python_with(packages), [*PYTHON_VARIABLES, *variables])
+
+
+def _as_root(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    entry.uid, entry.mode = 0, 0o4755
+    return entry
 
 
 def _interpreter_of(script: Path) -> str:

@@ -6,7 +6,7 @@ import shutil
 import signal
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -138,13 +138,21 @@ class _Member:
     operator: LocalSigner
 
 
-async def found(cluster: Cluster, *, preset: str, policy: ClusterPolicy | None = None) -> None:
+async def found(
+    cluster: Cluster,
+    *,
+    preset: str,
+    policy: ClusterPolicy | None = None,
+    committee: int = COMMITTEE,
+    settings: Callable[[Machine], Mapping[str, str]] = lambda _machine: {},
+) -> dict[str, Address]:
     """From bare machines to members that are ready, with a namespace that all of them may write in.
 
-    Without ``policy`` the registry has the rules of the first release.
+    Without ``policy`` the registry has the rules of the first release. Returns the operators' accounts by machine.
+    ``settings`` is called once all machines have their keys, and wins over the usual ones.
     """
     members = [_new_member(machine) for machine in cluster.machines]
-    directories = {member.identity.peer_id: member.machine.node_directory for member in members[:COMMITTEE]}
+    directories = {member.identity.peer_id: member.machine.node_directory for member in members[:committee]}
     ceremony = asyncio.create_task(run_dev_ceremony(directories))
     try:
         cluster.chain.start()
@@ -153,7 +161,7 @@ async def found(cluster: Cluster, *, preset: str, policy: ClusterPolicy | None =
         await asyncio.gather(*(_containerd(cluster, machine) for machine in cluster.machines))
         for member in members:
             await _join(cluster, member, admin)
-            _configure(cluster, member, admin, preset)
+            _configure(cluster, member, admin, {"VEIL_PRESET": preset, **settings(member.machine)})
             member.machine.start_node()
         await publish_epoch(await ceremony, admin, blobs=members[0].machine.node_directory / "blobs")
         await admin.close()
@@ -165,6 +173,7 @@ async def found(cluster: Cluster, *, preset: str, policy: ClusterPolicy | None =
         for member in members:
             await _until_ready(member.machine)
         await _namespace(cluster, members, list(directories), admin.registry)
+    return {member.machine.name: member.operator.address for member in members}
 
 
 def _new_member(machine: Machine) -> _Member:
@@ -204,7 +213,7 @@ async def _join(cluster: Cluster, member: _Member, admin: RegistryChain) -> None
     await admin.approve_node(member.identity.peer_id)
 
 
-def _configure(cluster: Cluster, member: _Member, admin: RegistryChain, preset: str) -> None:
+def _configure(cluster: Cluster, member: _Member, admin: RegistryChain, settings: Mapping[str, str]) -> None:
     machine, daemon = member.machine, member.machine.containerd
     number = cluster.machines.index(machine)
     write_settings(
@@ -215,7 +224,6 @@ def _configure(cluster: Cluster, member: _Member, admin: RegistryChain, preset: 
             "VEIL_CHAIN_RPC": cluster.chain.url,
             "VEIL_CONTRACT_ADDRESS": admin.registry,
             "VEIL_LIBP2P_LISTEN": f"/ip4/{machine.cable.wire.address}/tcp/{MESH_PORT}",
-            "VEIL_PRESET": preset,
             "VEIL_KEY_EPOCHS": "any",
             "VEIL_FINALITY": "latest",
             "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
@@ -226,6 +234,7 @@ def _configure(cluster: Cluster, member: _Member, admin: RegistryChain, preset: 
             "VEIL_NETWORK_SUBNET": f"10.78.{number}.0/24",
             "VEIL_CAPACITY_SHARE": f"{1 / len(cluster.machines):.2f}",
             "VEIL_EVALUATOR_THREADS": "1",
+            **settings,
         },
     )
 

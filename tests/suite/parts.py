@@ -1,4 +1,4 @@
-"""The parts of the suite, the tools that each needs, and the two stages that have every test once: `quick` and `rest`."""
+"""The parts of the suite, the tools that each needs, and the stages that have every test once: `quick`, `rest`, `conformance`."""
 
 import sys
 from dataclasses import dataclass
@@ -133,7 +133,19 @@ REST = (
         tools=(_CONTAINERD,),
     ),
 )
-"""What `make test-all` adds. Long parts come first, so that the lanes end together, and those that wait for Go come last."""
+"""`make test-rest`. Long parts come first, so that the lanes end together, and those that wait for Go come last."""
 
-NAMED = {"quick": QUICK, "rest": REST, "integration": INTEGRATION, **{part.name: (part,) for part in (*QUICK, *REST)}}
+CONFORMANCE = Part(
+    name="conformance",
+    tests=("tests/virtual_node/test_conformance.py",),
+    tools=(_KUBERNETES, _CLIENTS, Part(name="build-image", program=(*_MAKE, "image")), _fetched("conformance", "conformance")),
+)
+"""The last stage of `make test-all`. CI leaves it out, because a fresh machine builds its tools for ten minutes."""
+
+NAMED = {
+    "quick": QUICK,
+    "rest": REST,
+    "integration": INTEGRATION,
+    **{part.name: (part,) for part in (*QUICK, *REST, CONFORMANCE)},
+}
 """The parts that each name on the command line stands for."""

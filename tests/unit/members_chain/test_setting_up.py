@@ -72,4 +72,4 @@ def test_a_module_with_another_checksum_is_not_built(tmp_path: Path, monkeypatch
 def test_the_tests_run_the_programs_that_operators_install() -> None:
     rules = (Path(__file__).parents[3] / "packaging" / "tools.mk").read_text()
     assert all(f"{module.path}/cmd/{name}@{module.version}\n" in rules for name, module in install.PINNED.items())
-    assert tuple(shlex.split(rules.rpartition("go install ")[2].partition("$")[0])) == install.BUILD_FLAGS
+    assert tuple(shlex.split(rules.partition("GO_QUICK := ")[2].partition("\n")[0])) == install.BUILD_FLAGS

@@ -34,7 +34,7 @@ def test_the_quick_stage_needs_no_tool() -> None:
     assert not [tool for part in QUICK for tool in part.tools]
 
 
-def test_ci_runs_both_stages() -> None:
+def test_ci_runs_all_stages_but_the_last() -> None:
     targets = re.findall(r"^make (\S+)$", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
     stages = [re.findall(rf"^{target}:.*\n\t@\$\(SUITE\) (.*)$", MAKEFILE, re.MULTILINE) for target in (*targets, "test-all")]
-    assert stages == [["quick"], ["rest"], ["quick rest"]]
+    assert stages == [["quick"], ["rest"], ["quick rest conformance"]]
