@@ -21,7 +21,10 @@ CLASS = "veil"
 """The name of the RuntimeClass and of the StorageClass."""
 
 NODE_LABEL = "veil.dev/virtual-node"
-"""The Node has this label, and a taint with this key."""
+"""The Node has this label, and a taint with this key. Objects in Veil have it as an annotation."""
+
+DRIVER = "virtual-node.veil.dev"
+"""The provisioner of the StorageClass, and the driver of its PersistentVolumes."""
 
 REMOTE_PREFIX = "k-"
 

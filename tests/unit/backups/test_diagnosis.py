@@ -1,6 +1,5 @@
 """What restic's words mean."""
 
-
 import pytest
 
 from veil.backups.diagnosis import explained, is_absent

@@ -1,0 +1,119 @@
+"""A remote Pod has all that its programs need, and nothing that must stay in the cluster."""
+
+import json
+from fractions import Fraction
+from typing import cast
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.unit.virtual_node.bound_pods import UID, FaultyApi, bound_pod
+from veil.agent.plan.expansion import expanded
+from veil.client.api import ApiClient
+from veil.errors import InvalidInput
+from veil.types import Obj
+from veil.virtual_node.kinds import DRIVER, remote_name
+from veil.virtual_node.network.stand_ins import PodNetwork
+from veil.virtual_node.pods.pools import wanted_pools
+from veil.virtual_node.quantities import amount
+from veil.virtual_node.settings import OpenedNamespace, PoolValues, VirtualNodeSettings
+from veil.virtual_node.translation.admission import admit
+from veil.virtual_node.translation.remote_pod import remote_pod
+from veil.virtual_node.translation.sources import ANY_HOST, gather
+from veil.virtual_node.translation.variables import escaped
+
+SETTINGS = VirtualNodeSettings(namespaces={"shop": OpenedNamespace("any")}, budget={"cpu": 4})
+NETWORK = PodNetwork(address="192.0.2.7", spec={}, token="dummy", authority="the stand-in's")
+STORED: tuple[Obj, ...] = (
+    {"metadata": {"name": "private"}, "data": {"key": "c2VjcmV0"}},
+    {"metadata": {"name": "shared", "labels": {ANY_HOST: "true"}}, "data": {"key": "JChBKQ==", "bytes": "/w=="}},
+    {"metadata": {"name": "token", "labels": {ANY_HOST: "true"}}, "type": "kubernetes.io/service-account-token"},
+    {"metadata": {"name": "borrowed", "uid": "mine"}, "spec": {"volumeName": "theirs"}},
+    {"metadata": {"name": "theirs"}, "spec": {"csi": {"driver": DRIVER, "volumeHandle": "k-1"}, "claimRef": {"uid": "another"}}},
+)
+
+
+async def translated(pod: Obj) -> Obj:
+    opened = admit(pod, SETTINGS)
+    return remote_pod(pod, await gather(cast(ApiClient, FaultyApi(*STORED)), pod, opened), NETWORK, opened, SETTINGS)
+
+
+def mounting(volume: Obj, **mount: str) -> Obj:
+    main = {"env": [{"name": "UP", "value": ".."}], "volumeMounts": [{"name": "v", "mountPath": "/v", **mount}]}
+    return bound_pod(main, volumes=[{"name": "v", **volume}])
+
+
+def from_secret(name: str, key: str, **more: bool) -> Obj:
+    return {"name": key.upper(), "valueFrom": {"secretKeyRef": {"name": name, "key": key, **more}}}
+
+
+@pytest.mark.parametrize(
+    ("pod", "words"),
+    [
+        (bound_pod(runtimeClassName=None), "only if it asks to"),
+        (bound_pod({"ports": [{"hostPort": 80}]}), "hostPort"),
+        (mounting({"nfs": {}}), "stays in this cluster"),
+        (mounting({"secret": {"secretName": "private"}}), "would read the Secret private"),
+        (mounting({"projected": {"sources": [{"secret": {"name": "private", "optional": True}}]}}), "would read"),
+        (bound_pod({"env": [from_secret("private", "key")]}), "would read"),
+        (bound_pod(imagePullSecrets=[{"name": "private"}]), "would read"),
+        (bound_pod({"envFrom": [{"secretRef": {"name": "token"}}]}), "a token of this cluster"),
+        (mounting({"projected": {"sources": [{"serviceAccountToken": {"path": "t", "audience": "vault"}}]}}), "no token leaves"),
+        (mounting({"persistentVolumeClaim": {"claimName": "borrowed"}}), "not bound"),
+        (bound_pod({"env": [from_secret("shared", "other")]}), "has no key other"),
+        (bound_pod({"env": [from_secret("shared", "bytes")]}), "is no text"),
+        (mounting({"emptyDir": {}}, subPathExpr="a/$(UP)"), "relative path"),
+        (mounting({"emptyDir": {}}, subPathExpr="$(NONE)"), "missing value for NONE"),
+        (bound_pod({"env": [{"name": "A", "value": "$(A)$(A)"}] * 40}), "more than 1 MiB"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+async def test_a_pod_is_refused_with_its_cause(pod: Obj, words: str) -> None:
+    with pytest.raises(InvalidInput, match=words):
+        await translated(pod)
+
+
+async def test_no_name_is_public_and_an_unused_secret_stays() -> None:
+    remote = await translated(bound_pod(volumes=[{"name": "v", "secret": {"secretName": "private"}}]))
+    assert remote["metadata"] == {"name": remote_name(UID), "annotations": {}}
+    assert "secret" not in json.dumps(remote)
+
+
+async def test_variables_arrive_as_a_kubelet_computes_them() -> None:
+    variables = [
+        {"name": "A", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
+        {"name": "B", "valueFrom": {"resourceFieldRef": {"resource": "limits.cpu", "divisor": "0"}}},
+        {"name": "C", "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['app']"}}},
+        from_secret("shared", "key"),
+        from_secret("absent", "gone", optional=True),
+    ]
+    remote = await translated(bound_pod({"env": variables, "args": ["$(A) $(B) $(C) $(KEY) $(GONE) $$(A) $$ $(A"]}))
+    assert expanded(remote["spec"]["containers"][0]["args"][0], {"A": "again"}) == "192.0.2.7 4 web $(A) $(GONE) $(A) $ $(A"
+
+
+@given(st.text("$()A", max_size=12))
+def test_the_host_changes_no_escaped_text(text: str) -> None:
+    assert expanded(escaped(text), {"A": "again"}) == text
+
+
+async def test_the_service_accounts_files_are_the_stand_ins() -> None:
+    sources = [{"serviceAccountToken": {"path": "token"}}, {"configMap": {"name": "kube-root-ca.crt"}}]
+    remote = await translated(mounting({"projected": {"sources": sources}}))
+    assert remote["spec"]["volumes"][0]["secret"]["files"] == {"token": "dummy", "ca.crt": "the stand-in's"}
+
+
+@pytest.mark.parametrize(
+    ("text", "value"), [("250m", Fraction(1, 4)), ("1.5Ki", 1536), ("2E", 2 * 10**18), ("1e3", 1000), (2, 2)]
+)
+def test_quantities(text: str, value: Fraction) -> None:
+    assert amount(text) == value
+
+
+def test_a_pool_keeps_its_name_only_while_its_slots_can_stay() -> None:
+    def names(hosts: tuple[str, ...] = ("0xa", "0xb"), cpu: int = 1, most: int = 1) -> set[str]:
+        pool = PoolValues(enabled=True, slot={"cpu": cpu}, max_slots=most)
+        return set(wanted_pools(VirtualNodeSettings(namespaces={"shop": OpenedNamespace(hosts)}, pool=pool), "ours"))
+
+    assert names() == names(("0xB", "0xa"), most=5)
+    assert len(names() | names(cpu=2) | names(("0xa",))) == 3

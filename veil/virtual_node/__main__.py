@@ -1,0 +1,79 @@
+"""Runs the virtual node in the chart's pod: `python -m veil.virtual_node`. With `remove` it cleans up for `helm uninstall`."""
+
+import argparse
+import asyncio
+import logging
+import os
+import signal
+import sys
+from contextlib import closing, suppress
+
+from msgspec.structs import replace
+
+from veil.client import kubeconfig
+from veil.client.api import ApiClient
+from veil.client.kinds import CORE_SERVICES
+from veil.client.service_account import pod_config
+from veil.errors import ConfigInvalid, VeilError
+from veil.log_format import Lines
+from veil.types import SystemClock
+from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.kinds import COMPONENT
+from veil.virtual_node.kubelet.callers import server_context
+from veil.virtual_node.kubelet.certificate import ServingCertificate
+from veil.virtual_node.kubelet.node import KUBELET_PORT, NodeRegistration
+from veil.virtual_node.kubelet.server import KubeletServer
+from veil.virtual_node.pods.claims import Provisioner
+from veil.virtual_node.pods.pools import settle_pools
+from veil.virtual_node.pods.reconciler import RemotePods
+from veil.virtual_node.remote import RemoteNamespace
+from veil.virtual_node.removal import remove
+from veil.virtual_node.settings import MOUNTED, VirtualNodeSettings, read_settings
+
+log = logging.getLogger(__name__)
+
+
+async def _serve(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteNamespace) -> None:
+    """The Node comes first: if a machine has its name, none of that machine's Pods is touched."""
+    service = await client.get(CORE_SERVICES, COMPONENT, settings.namespace)
+    settings = replace(settings, link_host=service["spec"]["clusterIP"])
+    cluster, context = OwnCluster(client, settings.node_name, SystemClock()), await server_context(client)
+    node = NodeRegistration(settings, cluster, veil)
+    await node.renew()
+    pods, certificate = RemotePods(settings, cluster, veil), ServingCertificate(settings, cluster, context)
+    parts = (node, certificate, cluster.pods, veil.pods, pods, pods.stand_ins, Provisioner(settings, cluster, veil))
+    with closing(await KubeletServer(settings.node_name, cluster, veil).listen(settings.address, KUBELET_PORT, context)):
+        log.info("the Node %s runs its Pods in the namespace %s of %s", settings.node_name, veil.name, veil.config.server)
+        work = asyncio.gather(settle_pools(settings, veil), *(part.run() for part in parts))
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, work.cancel)
+        with suppress(asyncio.CancelledError):
+            await work
+
+
+async def _run(action: str) -> None:
+    settings = read_settings(os.environ)
+    if (config := pod_config()) is None:
+        raise ConfigInvalid("this pod has no service account", hint="install it with the chart veil-virtual-node")
+    async with ApiClient(config) as client:
+        veil = await RemoteNamespace.of_node(kubeconfig.load(MOUNTED / "kubeconfig"), client, settings.node_name)
+        async with veil.client:
+            await (remove if action == "remove" else _serve)(settings, client, veil)
+
+
+def main() -> int:
+    """Returns the exit code."""
+    options = argparse.ArgumentParser(prog="python -m veil.virtual_node", description=__doc__)
+    options.add_argument("action", nargs="?", choices=("serve", "remove"), default="serve")
+    handler = logging.StreamHandler(sys.stderr)
+    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    try:
+        asyncio.run(_run(options.parse_args().action))
+    except VeilError as error:
+        log.error("%s (%s)", error.message, error.hint)
+        return error.exit_code
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

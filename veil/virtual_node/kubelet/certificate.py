@@ -1,0 +1,93 @@
+"""Gets and renews the certificate of the kubelet's port, by a CertificateSigningRequest.
+
+Until the cluster has signed one, the port has a self-signed certificate, as a kubelet's has by default.
+"""
+
+import asyncio
+import base64
+import logging
+import ssl
+import tempfile
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
+
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+from veil.errors import NotFound, VeilError
+from veil.loops import Backoff
+from veil.types import Obj
+from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.kinds import COMPONENT, SIGNING_REQUESTS
+from veil.virtual_node.settings import VirtualNodeSettings
+
+log = logging.getLogger(__name__)
+
+RENEW_AFTER = 2 / 3
+"""The share of a certificate's remaining life after which the next one is requested."""
+
+RETRY_S = 60.0
+
+
+class ServingCertificate:
+    """Keeps the newest certificate in ``context``. Its key lasts as long as this process."""
+
+    def __init__(self, settings: VirtualNodeSettings, cluster: OwnCluster, context: ssl.SSLContext) -> None:
+        self._values = settings.certificate
+        self._client = cluster.client
+        self._clock = cluster.clock
+        self._context = context
+        self._key = ec.generate_private_key(ec.SECP256R1())
+        self._subject = x509.Name.from_rfc4514_string(f"CN=system:node:{settings.node_name},O=system:nodes")
+        self._names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(settings.address))])
+        self._use(self._self_signed())
+
+    async def run(self) -> None:
+        """Renews until it is cancelled."""
+        while True:
+            try:
+                chain = await self._signed()
+            except VeilError as error:
+                log.warning("the cluster has signed no certificate: %s", error.message)
+                await asyncio.sleep(RETRY_S)
+                continue
+            self._use(chain)
+            left_s = x509.load_pem_x509_certificate(chain).not_valid_after_utc.timestamp() - self._clock.now_s()
+            await asyncio.sleep(max(RETRY_S, left_s * RENEW_AFTER))
+
+    async def _signed(self) -> bytes:
+        """Waits for the signature. Raises NotFound when Kubernetes has discarded the request."""
+        with suppress(NotFound):
+            await self._client.delete(SIGNING_REQUESTS, COMPONENT)
+        request = await self._client.create(SIGNING_REQUESTS, self._request())
+        if self._values.approve:
+            approval = {"conditions": [{"type": "Approved", "status": "True", "reason": "ApprovedByChart"}]}
+            await self._client.update(SIGNING_REQUESTS, request | {"status": approval}, subresource="approval")
+        else:
+            log.info("if the API server verifies kubelets, logs and exec wait for: kubectl certificate approve %s", COMPONENT)
+        backoff = Backoff()
+        while not (chain := request.get("status", {}).get("certificate")):
+            await asyncio.sleep(backoff.failed())
+            request = await self._client.get(SIGNING_REQUESTS, COMPONENT)
+        return base64.b64decode(chain)
+
+    def _request(self) -> Obj:
+        builder = x509.CertificateSigningRequestBuilder(self._subject).add_extension(self._names, critical=False)
+        text = base64.b64encode(builder.sign(self._key, SHA256()).public_bytes(Encoding.PEM)).decode()
+        spec = {"request": text, "signerName": self._values.signer, "usages": ["digital signature", "server auth"]}
+        return {"metadata": {"name": COMPONENT}, "spec": spec}
+
+    def _self_signed(self) -> bytes:
+        now = datetime.fromtimestamp(self._clock.now_s(), UTC)
+        builder = x509.CertificateBuilder(self._subject, self._subject, self._key.public_key(), x509.random_serial_number())
+        builder = builder.not_valid_before(now - timedelta(hours=1)).not_valid_after(now + timedelta(days=365))
+        return builder.add_extension(self._names, critical=False).sign(self._key, SHA256()).public_bytes(Encoding.PEM)
+
+    def _use(self, chain: bytes) -> None:
+        """`ssl` reads keys only from files. The pod's /tmp is in memory."""
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(self._key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + chain)
+            self._context.load_cert_chain(file.name)

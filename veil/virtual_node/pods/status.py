@@ -1,0 +1,155 @@
+"""Writes a Pod's status as a kubelet does, from the remote Pod's. It is also all that the virtual node remembers. Pure.
+
+A status only goes forward: a home node that has just restarted knows less than the cluster does.
+"""
+
+from copy import deepcopy
+
+from veil.types import Obj
+
+ENDED = ("Succeeded", "Failed")
+
+SUBMITTED = "veil.dev/Submitted"
+"""This condition is true once the remote Pod has existed. From then on none is created."""
+
+STOPPING = "veil.dev/Stopping"
+"""This condition says why the Pod will fail once its containers have ended."""
+
+DEADLINE = "DeadlineExceeded"
+
+_DISRUPTIONS = ("NodeLost", "SlotLost", "Evicted")
+_LISTS = {"initContainers": "initContainerStatuses", "containers": "containerStatuses"}
+_UNKNOWN_END = {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": "Its host has not reported how it ended"}
+
+
+def condition(pod: Obj, kind: str) -> Obj:
+    """Returns the Pod's condition of this type; empty if it has none."""
+    return next((one for one in pod["status"].get("conditions", ()) if one["type"] == kind), {})
+
+
+def holds(pod: Obj, kind: str) -> bool:
+    return condition(pod, kind).get("status") == "True"
+
+
+def has_ended(pod: Obj) -> bool:
+    return pod["status"].get("phase") in ENDED
+
+
+class StatusDraft:
+    """Changes a copy of a Pod's status at the time ``now``. It keeps what others have written there."""
+
+    def __init__(self, pod: Obj, host_address: str, now: str) -> None:
+        first = {"startTime": now, "hostIP": host_address, "hostIPs": [{"ip": host_address}], "conditions": []}
+        self._status: Obj = first | deepcopy(pod["status"])
+        self._pod = pod | {"status": self._status}
+        self._now = now
+        self._is_reachable = True
+        self._usual_wait = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
+        for kind, name in _LISTS.items():
+            if kind in pod["spec"]:
+                self._status.setdefault(name, [self._unstarted(one) for one in pod["spec"][kind]])
+
+    def refuse(self, message: str) -> None:
+        """The Pod stays Pending, because its controller would replace a failed one at once."""
+        self._set(SUBMITTED, is_true=False, reason="Refused", message=message)
+        for one in self._containers():
+            one["state"] = {"waiting": {"reason": "CreateContainerConfigError", "message": message}}
+
+    def follow(self, remote: Obj, *, address: str = "", is_reachable: bool = True) -> None:
+        """Takes over what the remote Pod reports. A Pod that is ready stays so while its uplink is made again."""
+        theirs = remote["status"]
+        self._is_reachable = is_reachable or holds(self._pod, "ContainersReady")
+        if not holds(self._pod, SUBMITTED):
+            self._set(SUBMITTED, is_true=True)
+            for one in self._containers():
+                one["state"] = {"waiting": {"reason": self._usual_wait}}
+        if address:
+            self._status |= {"podIP": address, "podIPs": [{"ip": address}]}
+        reports = {one["name"]: one for name in _LISTS.values() for one in theirs.get(name, ())}
+        for one in self._containers():
+            if (report := reports.get(one["name"])) and _progress(report) >= _progress(one):
+                one.update(deepcopy(report))
+            elif "running" in one["state"]:
+                one["ready"] = False
+        if has_ended(self._pod) or holds(self._pod, STOPPING):
+            return
+        if has_ended(remote) or (theirs.get("phase") == "Running" and self._is_reachable):
+            self._status["phase"] = theirs["phase"]
+        if theirs.get("phase") == "Failed" and theirs.get("reason") in _DISRUPTIONS:
+            self._fail(theirs["reason"], theirs.get("message", ""))
+            self.end()
+
+    def stop(self, reason: str, message: str) -> None:
+        """Notes why the Pod has to fail. Its phase stays, so that no controller starts a successor beside it."""
+        self._set(STOPPING, is_true=True, reason=reason, message=message)
+
+    def end(self) -> None:
+        """Nothing of the Pod runs."""
+        for one in self._containers():
+            if "terminated" not in one["state"]:
+                unknown = _UNKNOWN_END | one["state"].get("running", {}) | {"finishedAt": self._now}
+                one.update(state={"terminated": unknown}, ready=False, started=False)
+        if has_ended(self._pod):
+            return
+        if cause := condition(self._pod, STOPPING):
+            self._fail(cause["reason"], cause["message"])
+        else:
+            codes = (one["state"]["terminated"]["exitCode"] for one in self._status["containerStatuses"])
+            self._status["phase"] = "Failed" if any(codes) else "Succeeded"
+
+    def pod(self) -> Obj:
+        """Returns the Pod with the new status, and the conditions that follow from it."""
+        spec, inits = self._pod["spec"], self._status.get("initContainerStatuses", ())
+        sidecars = {one["name"] for one in spec.get("initContainers", ()) if one.get("restartPolicy") == "Always"}
+        lasting = [one for one in inits if one["name"] in sidecars] + self._status["containerStatuses"]
+        incomplete = [one["name"] for one in inits if not one.get("started" if one["name"] in sidecars else "ready")]
+        if holds(self._pod, "Initialized") or self._status["phase"] in ("Running", "Succeeded"):
+            incomplete = []
+        unready = [one["name"] for one in lasting if not (one["ready"] and self._is_reachable)]
+        gates = [one["conditionType"] for one in spec.get("readinessGates", ()) if not holds(self._pod, one["conditionType"])]
+        self._set("PodScheduled", is_true=True)
+        self._set("PodReadyToStartContainers", is_true=holds(self._pod, SUBMITTED) and not has_ended(self._pod))
+        self._set_unless("Initialized", incomplete, "ContainersNotInitialized", "containers with incomplete status")
+        for kind in ("Ready", "ContainersReady"):
+            if has_ended(self._pod):
+                self._set(kind, is_true=False, reason="PodFailed" if self._status["phase"] == "Failed" else "PodCompleted")
+            elif kind == "Ready" and not unready:
+                self._set_unless(kind, gates, "ReadinessGatesNotReady", "readiness gates that are not true")
+            else:
+                self._set_unless(kind, unready, "ContainersNotReady", "containers with unready status")
+        return self._pod
+
+    def _containers(self) -> list[Obj]:
+        return [one for name in _LISTS.values() for one in self._status.get(name, ())]
+
+    def _unstarted(self, container: Obj) -> Obj:
+        named = {"name": container["name"], "image": container["image"], "imageID": "", "lastState": {}}
+        return named | {"ready": False, "started": False, "restartCount": 0, "state": {"waiting": {"reason": self._usual_wait}}}
+
+    def _fail(self, reason: str, message: str) -> None:
+        self._status |= {"phase": "Failed", "reason": reason, "message": message}
+        if reason != DEADLINE:  # a Job's podFailurePolicy can then tell the program's fault from another
+            self._set("DisruptionTarget", is_true=True, reason=reason, message=message)
+
+    def _set_unless(self, kind: str, names: list[str], reason: str, what: str) -> None:
+        if names:
+            self._set(kind, is_true=False, reason=reason, message=f"{what}: [{' '.join(names)}]")
+        else:
+            self._set(kind, is_true=True)
+
+    def _set(self, kind: str, *, is_true: bool, **words: str) -> None:
+        if not (found := condition(self._pod, kind)):
+            self._status["conditions"].append(found := {"type": kind})
+        if found.get("status") != str(is_true):
+            found |= {"status": str(is_true), "lastTransitionTime": self._now}
+        found.pop("reason", None)
+        found.pop("message", None)
+        found |= words
+
+
+def _progress(container: Obj) -> tuple[int, int]:
+    """Orders a container's statuses in time. One that waits after a run is as far as the end of that run."""
+    state = container["state"]
+    if "running" in state:
+        return container["restartCount"], 1
+    return container["restartCount"], 2 if "terminated" in state or container.get("lastState") else 0

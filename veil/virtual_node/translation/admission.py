@@ -1,0 +1,71 @@
+"""Decides whether a Pod may leave its cluster. Veil's API judges all other fields. Pure."""
+
+from collections.abc import Iterator
+
+from veil.errors import InvalidInput
+from veil.types import Obj
+from veil.virtual_node.kinds import CLASS
+from veil.virtual_node.settings import OpenedNamespace, VirtualNodeSettings
+
+FILE_VOLUMES = ("configMap", "secret", "downwardAPI", "projected")
+
+_VOLUMES = {*FILE_VOLUMES, "emptyDir", "persistentVolumeClaim"}
+_DATASETS = "dataset.veil.dev"
+
+
+def containers_of(pod: Obj) -> list[Obj]:
+    return [*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]]
+
+
+def admit(pod: Obj, settings: VirtualNodeSettings) -> OpenedNamespace:
+    """Returns the rules of the Pod's namespace. Raises InvalidInput with every obstacle."""
+    namespace = pod["metadata"]["namespace"]
+    if (opened := settings.opened(namespace)) is None:
+        raise InvalidInput(closed(namespace))
+    if obstacles := list(_obstacles(pod, settings)):
+        raise InvalidInput("; ".join(obstacles))
+    return opened
+
+
+def closed(namespace: str) -> str:
+    """Returns what a user of a namespace reads that the chart does not name."""
+    return f"the namespace {namespace} is not opened for Veil: ask an administrator to add it to the chart's value `namespaces`"
+
+
+def joins_network(pod: Obj, opened: OpenedNamespace) -> bool:
+    """True if the Pod gets an address in its cluster. A dataset's site allows no such way out."""
+    return bool(opened.organisations) and not any(map(_is_dataset, pod["spec"].get("volumes", ())))
+
+
+def _obstacles(pod: Obj, settings: VirtualNodeSettings) -> Iterator[str]:
+    spec = pod["spec"]
+    if any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences", ())):
+        yield "this node is no machine, and runs no DaemonSet: give that the nodeSelector kubernetes.io/os=linux"
+    elif spec.get("runtimeClassName", "" if settings.taint else CLASS) != CLASS:
+        yield f"a Pod leaves its cluster only if it asks to: set runtimeClassName: {CLASS}, or keep the Pod off this node"
+    shared = [name for name in ("hostNetwork", "hostPID", "hostIPC") if spec.get(name)]
+    if any(port.get("hostPort") for one in containers_of(pod) for port in one.get("ports", ())):
+        shared.append("hostPort")
+    for name in shared:
+        yield f"{name} would use another organisation's machine: remove it"
+    for volume in spec.get("volumes", ()):
+        if not (volume.keys() & _VOLUMES or _is_dataset(volume)):
+            kind = ", ".join(volume.keys() - {"name"})
+            yield f"the volume {volume['name']} ({kind}) stays in this cluster: use an emptyDir, or a claim of the class {CLASS}"
+
+
+def _is_dataset(volume: Obj) -> bool:
+    return bool(volume.get("csi", {}).get("driver") == _DATASETS)
+
+
+def unhonoured(pod: Obj, remote: Obj) -> Iterator[str]:
+    """Yields what a Pod asks for in vain, although it runs as ``remote``."""
+    spec = pod["spec"]
+    if spec.get("ephemeralContainers"):
+        yield "Veil starts no ephemeral container: use kubectl exec"
+    if any(one.get("stdin") or one.get("tty") for one in spec["containers"]):
+        yield "a container's own program gets no input or terminal: use kubectl exec"
+    if spec.get("setHostnameAsFQDN"):
+        yield "the host name has no domain, despite setHostnameAsFQDN"
+    if [one["image"] for one in spec["containers"]] != [one["image"] for one in remote["spec"]["containers"]]:
+        yield "the Pod keeps the images with which it started: delete it, and create it again"

@@ -1,0 +1,96 @@
+"""Writes the remote Pod. A field that this module does not know goes to Veil's API, which honours or refuses it. Pure."""
+
+from fractions import Fraction
+from math import ceil
+
+from veil.types import Obj
+from veil.virtual_node.kinds import remote_name
+from veil.virtual_node.network.stand_ins import PodNetwork
+from veil.virtual_node.quantities import amount
+from veil.virtual_node.settings import NetworkValues, OpenedNamespace, VirtualNodeSettings
+from veil.virtual_node.translation.downward import DownwardApi
+from veil.virtual_node.translation.sources import PodSources, mounted_volumes
+from veil.virtual_node.translation.variables import ContainerVariables, escaped
+from veil.virtual_node.translation.volumes import VolumeFiles
+
+TOKEN_CPU = Fraction(1, 10)
+"""Charts request so little without meaning a limit. A host would make it one, so such a request stays behind."""
+
+_HOST_NAME_MAX_CHARS = 63
+
+_OF_SCHEDULER = {"affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"}
+_OF_SCHEDULER |= {"runtimeClassName", "schedulerName", "schedulingGates", "tolerations", "topologySpreadConstraints", "os"}
+_DONE_HERE = {"activeDeadlineSeconds", "automountServiceAccountToken", "enableServiceLinks", "ephemeralContainers"}
+_DONE_HERE |= {"readinessGates", "serviceAccount", "serviceAccountName", "setHostnameAsFQDN", "subdomain"}
+_OF_CONTAINER = {"envFrom", "resizePolicy", "stdin", "stdinOnce", "tty"}
+
+
+def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: OpenedNamespace, settings: VirtualNodeSettings) -> Obj:
+    """Returns the Pod for Veil's API. Only its name and its organisations are public. Raises InvalidInput."""
+    metadata, written = pod["metadata"], pod["spec"]
+    downward = DownwardApi(pod, network.address, pod["status"].get("hostIP", settings.address), settings.budget)
+    files = VolumeFiles(sources, downward, network.token, network.authority)
+    logins = list(files.logins(pod))
+    spec = _without(written, _OF_SCHEDULER | _DONE_HERE) | {
+        "once": True,
+        "hostname": written.get("hostname") or metadata["name"][:_HOST_NAME_MAX_CHARS].rstrip("-."),
+        "volumes": [*map(files.remote, mounted_volumes(pod)), *logins],
+        "imagePullSecrets": [{"name": login["name"]} for login in logins],
+    }
+    for kind in ("initContainers", "containers"):
+        spec[kind] = [_container(one, ContainerVariables(one, sources, downward)) for one in written.get(kind, ())]
+    if network.address and written.get("dnsPolicy", "ClusterFirst").startswith("ClusterFirst"):
+        spec |= {"dnsPolicy": "None", "dnsConfig": _resolver(pod, settings.network)}
+    annotations = {"veil.dev/organisations": ",".join(opened.organisations)} if opened.organisations else {}
+    return {"metadata": {"name": remote_name(metadata["uid"]), "annotations": annotations}, "spec": _filled(spec) | network.spec}
+
+
+def _container(container: Obj, variables: ContainerVariables) -> Obj:
+    new = _without(container, _OF_CONTAINER) | {
+        "env": [{"name": name, "value": escaped(value)} for name, value in variables.values.items()],
+        "volumeMounts": [_mount(mount, variables) for mount in container.get("volumeMounts", ())],
+        "resources": _resources(container.get("resources", {})),
+    }
+    for name in ("command", "args"):
+        new[name] = [escaped(variables.expanded(word)) for word in container.get(name, ())]
+    for name in ("startupProbe", "readinessProbe", "livenessProbe"):
+        if command := container.get(name, {}).get("exec", {}).get("command"):
+            new[name] = container[name] | {"exec": {"command": list(map(variables.expanded, command))}}
+    return _filled(new)
+
+
+def _mount(mount: Obj, variables: ContainerVariables) -> Obj:
+    if "subPathExpr" not in mount:
+        return mount
+    return _without(mount, {"subPathExpr"}) | {"subPath": variables.sub_path(mount["subPathExpr"])}
+
+
+def _resources(resources: Obj) -> Obj:
+    requests, limits = (_figures(resources.get(kind, {})) for kind in ("requests", "limits"))
+    if "cpu" not in limits and amount(requests.get("cpu", 1)) <= TOKEN_CPU:
+        del requests["cpu"]
+    return _filled(resources | {"requests": requests, "limits": limits})
+
+
+def _figures(written: Obj) -> Obj:
+    """Kubernetes rounds a fraction of a byte up, and takes 0 for no figure."""
+    return {name: text if name == "cpu" else str(ceil(amount(text))) for name, text in written.items() if amount(text)}
+
+
+def _resolver(pod: Obj, network: NetworkValues) -> Obj:
+    own, domain = pod["spec"].get("dnsConfig", {}), network.domain
+    searches = (f"{pod['metadata']['namespace']}.svc.{domain}", f"svc.{domain}", domain, *own.get("searches", ()))
+    options = {one["name"]: one for one in ({"name": "ndots", "value": "5"}, *own.get("options", ()))}
+    return {
+        "nameservers": list(dict.fromkeys((network.dns, *own.get("nameservers", ()))))[:3],
+        "searches": list(dict.fromkeys(searches)),
+        "options": list(options.values()),
+    }
+
+
+def _without(part: Obj, names: set[str]) -> Obj:
+    return {name: value for name, value in part.items() if name not in names}
+
+
+def _filled(part: Obj) -> Obj:
+    return {name: value for name, value in part.items() if value not in ([], {})}

@@ -1,0 +1,92 @@
+"""Computes a container's variables as a kubelet does, and replaces ``$(NAME)`` with them. Pure."""
+
+import re
+from collections.abc import Iterator
+
+from veil.errors import InvalidInput, LimitExceeded
+from veil.types import Obj
+from veil.virtual_node.translation.downward import DownwardApi
+from veil.virtual_node.translation.sources import PodSources, names_object
+
+EXPANDED_MAX_CHARS = 1 << 20
+"""What a container's references may stand for together. Forty variables that each name the last one twice fill any memory."""
+
+# Both also match a reference that is never closed, or each ``$(`` in it would be read to the end.
+_REFERENCE = re.compile(r"\$\(([^)]*)(\)?)")
+_REFERENCE_OR_ESCAPE = re.compile(rf"\$\$|{_REFERENCE.pattern}")
+
+
+class ContainerVariables:
+    """Holds the ``values`` of one container. Raises InvalidInput for a source that is missing."""
+
+    def __init__(self, container: Obj, sources: PodSources, downward: DownwardApi) -> None:
+        self._left_chars = EXPANDED_MAX_CHARS
+        self.values = dict(pair for service in sources.services for pair in _links(service))
+        for source in container.get("envFrom", ()):
+            self.values |= {source.get("prefix", "") + key: _text(key, data) for key, data in sources.chosen(source).items()}
+        for entry in container.get("env", ()):
+            name, source = entry["name"], entry.get("valueFrom")
+            if source is None:
+                self.values[name] = self.expanded(entry.get("value", ""))
+            elif names_object(source):
+                self.values.update((name, _text(key, data)) for key, data in sources.chosen(source).items())
+            else:
+                self.values[name] = downward.value(source, container["name"])
+
+    def expanded(self, text: str) -> str:
+        """Returns ``text`` with the values. ``$$`` is one sign, and an unknown name stays."""
+        return _REFERENCE_OR_ESCAPE.sub(self._replacement, text)
+
+    def sub_path(self, expression: str) -> str:
+        """Returns the folder that a ``subPathExpr`` names. Raises InvalidInput if that is not within its volume."""
+        if empty := [name for name, closed in _REFERENCE_OR_ESCAPE.findall(expression) if closed and not self.values.get(name)]:
+            raise InvalidInput(f"subPathExpr: missing value for {', '.join(empty)}")
+        path = self.expanded(expression)
+        if path.startswith("/") or ".." in path.split("/"):
+            raise InvalidInput(f"subPathExpr: {expression} must give a relative path without '..'")
+        return path
+
+    def _replacement(self, found: re.Match[str]) -> str:
+        if not found[2]:
+            return found[0].replace("$$", "$")
+        value = self.values.get(found[1], found[0])
+        self._left_chars -= len(value)
+        if self._left_chars < 0:
+            raise LimitExceeded(
+                f"a container's $(…) stand for more than {EXPANDED_MAX_CHARS >> 20} MiB: give large texts as files"
+            )
+        return value
+
+
+def escaped(text: str) -> str:
+    """Returns what a host, which replaces references too, makes into ``text``."""
+    return _REFERENCE.sub(lambda found: f"${found[0]}" if found[2] else found[0], text)
+
+
+def _text(key: str, data: bytes) -> str:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        raise InvalidInput(f"the key {key} is no text, so it cannot be a variable: mount it as a file") from None
+
+
+def _links(service: Obj) -> Iterator[tuple[str, str]]:
+    """Yields the variables of a Service, with those of Docker's links."""
+    address, ports = service["spec"].get("clusterIP", "None"), service["spec"].get("ports", ())
+    if address == "None" or not ports:
+        return
+    prefix, host = _variable(service["metadata"]["name"]), f"[{address}]" if ":" in address else address
+    yield f"{prefix}_SERVICE_HOST", address
+    yield f"{prefix}_SERVICE_PORT", str(ports[0]["port"])
+    for port in ports:
+        number, protocol = str(port["port"]), port["protocol"].lower()
+        url, link = f"{protocol}://{host}:{number}", f"{prefix}_PORT_{number}_{protocol.upper()}"
+        if port is ports[0]:
+            yield f"{prefix}_PORT", url
+        if "name" in port:
+            yield f"{prefix}_SERVICE_PORT_{_variable(port['name'])}", number
+        yield from {link: url, f"{link}_PROTO": protocol, f"{link}_PORT": number, f"{link}_ADDR": address}.items()
+
+
+def _variable(name: str) -> str:
+    return name.upper().replace("-", "_")
