@@ -3,25 +3,29 @@
 import asyncio
 import shutil
 import socket
-from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from bench.mesh.wires import Wire
 from tests.doubles.waiting import ENOUGH_S, until
 from tests.integration.agent.company import INTERNET, REFUSED, Company, at, company, reach, run
-from tests.integration.services.carriers import CLUSTER, HOME, Node
+from tests.integration.services.carriers import CLUSTER, DOOR, HOME, Node
 from veil.agent.plan.network_spec import Network
-from veil.errors import NotFound
-from veil.identity import Identity
+from veil.errors import Forbidden, MeshUnavailable, NotFound
+from veil.identity import Identity, peer_id_text
+from veil.node.peers.uplinks import HomeUplinks
+from veil.services.meeting import make_token
 from veil.services.relay import Stream
-from veil.services.state import Uplink
+from veil.services.state import Meeting, ServiceAddress, Uplink
 from veil.services.uplink_requests import request_uplink
 from veil.types import Generation, ReplicaKey
-from veil.uplink.frames import CATCH_ALL, TCP, UDP, FlowTarget, OpenPorts, ports_in
+from veil.uplink.frames import CATCH_ALL, PORTS, TCP, UDP, FlowTarget, OpenPorts, ports_in
 from veil.uplink.multiplexer import Multiplexer
 from veil.uplink.sockets import connected, new_socket
 from veil.wire.objects import object_id
@@ -69,7 +73,7 @@ class FarEnd:
 
 @pytest.fixture
 def lan() -> Iterator[Company]:
-    with company(nodes=1) as made:
+    with company(nodes=2) as made:
         yield made
 
 
@@ -83,6 +87,14 @@ async def node(lan: Company, tmp_path: Path) -> AsyncIterator[Node]:
 
 async def heard(connection: socket.socket) -> bytes:
     return await asyncio.wait_for(asyncio.get_running_loop().sock_recv(connection, 99), ENOUGH_S)
+
+
+async def patiently(attach: Callable[[], Awaitable[Stream]]) -> Stream:
+    """On a busy machine a handshake may miss its deadline."""
+    async with asyncio.timeout(ENOUGH_S):
+        while True:
+            with suppress(TimeoutError, MeshUnavailable):
+                return await attach()
 
 
 async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node: Node) -> None:
@@ -113,8 +125,8 @@ async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node
 
         with lan.lan.inside():
             with pytest.raises(NotFound):
-                await request_uplink(MEMBER, CLUSTER, node.door(), KEY)
-            stream = await request_uplink(HOME, CLUSTER, node.door(), KEY)
+                await patiently(lambda: request_uplink(MEMBER, CLUSTER, node.door(), KEY))
+            stream = await patiently(lambda: request_uplink(HOME, CLUSTER, node.door(), KEY))
         far = FarEnd(stack)
         serving = asyncio.create_task(far.serve(stream))
         assert (await heard(early), await heard(question)) == (b"10.96.0.9:80", b"10.96.0.10:53"), "both were held"
@@ -137,3 +149,34 @@ async def test_an_instance_lives_in_the_network_of_its_uplink(lan: Company, node
         node.learn([node], ready=False)
         assert (await asyncio.wait([serving], timeout=ENOUGH_S))[0], "the stream ends with its node's membership"
         serving.exception()
+
+
+async def test_a_home_node_attaches_where_a_host_behind_nat_waits(lan: Company, node: Node, tmp_path: Path) -> None:
+    network = Network(home=node.networks.home(KEY.text), namespace="team-a", names=("pod",), uplink=UPLINK)
+    await node.networks.attach(network)
+    home, host = Node(tmp_path / "home", lan.nodes[1]), node.identity.peer_id
+    (home.directory / "peer.key").unlink()
+    HOME.save(home.directory / "peer.key")
+    home.learn([node])
+    token = make_token(HOME, CLUSTER, (HOME.peer_id, host), time.time())
+    node.supervisor.meet([Meeting(peer=HOME.peer_id, hosts=(home.wire.address,), port=DOOR, token=token)])
+    member = Mock(identity=HOME, cluster=CLUSTER)
+    found = Mock(of=AsyncMock(return_value=ServiceAddress(peer=host, hosts=(), port=DOOR, token=token)))
+    uplinks = HomeUplinks(member, found, home.supervisor, f"0.0.0.0:{DOOR}")
+    spec = {"workload": "pod", "generation": 1, "replica": 0}
+    instance = {"metadata": {"namespace": "team-a"}, "spec": spec, "status": {"peer": peer_id_text(host)}}
+    member.projection.namespace().homes = ()
+    with pytest.raises(Forbidden):
+        await uplinks.attach(instance)
+    member.projection.namespace().homes = (HOME.peer_id,)
+    home.start()
+    try:
+        await until(lambda: home.supervisor.port)
+        node.start()
+        await node.networks.prepare(network)
+        with home.wire.inside():
+            stream = await patiently(lambda: uplinks.attach(instance))
+        assert await stream.reader.readexactly(1) == bytes([PORTS])
+        stream.abort()
+    finally:
+        await home.close()

@@ -334,7 +334,7 @@ def test_a_refused_write_says_what_to_do_for_that_kind() -> None:
 
 def test_who_may_speak_with_containers() -> None:
     people, controllers = Caller(name="users"), Caller(name="controllers", controllers=True)
-    for subresource in ("exec", "attach", "portforward", "restart"):
+    for subresource in ("exec", "attach", "portforward", "restart", "uplink"):
         assert allowed(people, POD, "create", subresource)
         assert not allowed(controllers, POD, "create", subresource)
     listed = {rule["resources"][0]: rule["verbs"] for rule in reviews.rules(people, Authorizer(), {})["status"]["resourceRules"]}

@@ -1,7 +1,7 @@
 """Reads what the cluster's NetworkPolicies, Pods and Services mean for a stand-in. Pure."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from ipaddress import IPv4Address
+from ipaddress import IPv4Network, collapse_addresses
 
 from veil.outbound.inside import CLOSED
 from veil.types import Obj
@@ -79,7 +79,7 @@ def service_ports(services: Iterable[Obj]) -> list[str]:
     )
 
 
-def node_addresses(nodes: Iterable[Obj]) -> list[str]:
-    """Returns the nodes' IPv4 addresses outside of the private ranges, which are closed as a whole."""
-    listed = {one["address"] for node in nodes for one in node["status"].get("addresses", ()) if one["type"].endswith("IP")}
-    return sorted(one for one in listed if ":" not in one and not any(IPv4Address(one) in closed for closed in CLOSED))
+def inner_ranges(ranges: Iterable[str], nodes: Iterable[Obj]) -> list[str]:
+    """Returns all that is not the internet for a stand-in: private ranges, the cluster's ``ranges``, and its nodes."""
+    listed = [one["address"] for node in nodes for one in node["status"].get("addresses", ()) if one["type"].endswith("IP")]
+    return [*map(str, collapse_addresses([*CLOSED, *(IPv4Network(one) for one in (*ranges, *listed) if ":" not in one)]))]

@@ -16,7 +16,6 @@ from veil.client.kubeconfig import KubeConfig
 from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, Forbidden, InvalidInput, NotFound, Refused
 from veil.loops import kept_up
-from veil.outbound.inside import CLOSED
 from veil.types import Obj
 from veil.uplink.frames import TCP, UDP, FlowTarget
 from veil.virtual_node.cluster import OwnCluster, WatchScope, delete_object
@@ -106,7 +105,7 @@ class StandIns:
         self._needs_nodes = asyncio.Event()
         self._policies.subscribe(self._on_policy, self._wake_all)
         self._api.subscribe(lambda _: None, self._wake_all)
-        self._nodes.subscribe(lambda _: self._review_rules(), self._review_rules)
+        self._nodes.subscribe(self._on_node)
 
     async def run(self) -> None:
         """Serves links until it is cancelled."""
@@ -261,6 +260,10 @@ class StandIns:
         if (uid := _pod_of(obj)) in self._served:
             self._changed(uid)
 
+    def _on_node(self, _: Obj) -> None:
+        vars(self).pop("_inner_ranges", None)
+        self._review_rules()
+
     def _on_policy(self, policy: Obj) -> None:
         if not (uid := _pod_of(policy)):
             self._wake_all()
@@ -293,6 +296,10 @@ class StandIns:
     def _api_address(self) -> str:
         return str(next((one["spec"]["clusterIP"] for one in self._api.objects.values()), ""))
 
+    @cached_property
+    def _inner_ranges(self) -> list[str]:
+        return policies.inner_ranges(self._settings.network.ranges, self._nodes.objects.values())
+
     def _learn(self, pod: Obj, served: _Served) -> None:
         if not served.certificate and self._api_address and objects.uses_api(pod, self._settings):
             names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"]
@@ -312,17 +319,13 @@ class StandIns:
     def _rules(self, served: _Served, space: _Namespace) -> StandInRules:
         (pods, services), settings = space.reached, self._settings
         dns = [service_key(FlowTarget(protocol, settings.network.dns, 53)) for protocol in (TCP, UDP)]
-        closed = [EVERYWHERE]
-        if served.catches_all and self._nodes.objects:
-            ranges = (*map(str, CLOSED), *settings.network.ranges, *policies.node_addresses(self._nodes.objects.values()))
-            closed = [one for one in ranges if ":" not in one]
         return StandInRules(
             pods=[one for one in pods if one != settings.address],
             services=[one for one in (*dns, *services) if not one.startswith(f"{settings.link_host}:")],
             api=self._api_address,
             certificate=served.certificate,
             catch_all=served.catches_all,
-            closed=closed,
+            closed=self._inner_ranges if served.catches_all and self._nodes.objects else [EVERYWHERE],
         )
 
     async def _accept(self, reader: asyncio.StreamReader, link: asyncio.StreamWriter) -> None:
