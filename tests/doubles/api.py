@@ -63,7 +63,7 @@ class FakeWriter:
         """There is no other node to share them with."""
         return live
 
-    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+    async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         return None
 
     async def delete(self, obj: Obj) -> bool:

@@ -170,6 +170,8 @@ def policy_of(plan: InstancePlan, planned: Planned) -> RestartPolicy:
 
 def final(plan: InstancePlan, planned: Planned, container: Container | None, history: History, health: ContainerHealth) -> bool:
     """True if the container has ended for good. One that was started and is no longer there has ended, in an unknown way."""
+    if plan.is_ending:
+        return history.started and not is_running(container)
     policy = policy_of(plan, planned)
     if policy is RestartPolicy.ALWAYS or not (history.started if container is None else container.state in ENDED):
         return False
@@ -188,7 +190,7 @@ def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None
 
 def may_try_again(plan: InstancePlan, planned: Planned, history: History) -> bool:
     """True if a container starts once more after its node has ended it."""
-    return _has_tries(plan, planned, history) or forgives_nodes(plan.failure_rules)
+    return not plan.once and (_has_tries(plan, planned, history) or forgives_nodes(plan.failure_rules))
 
 
 def _has_tries(plan: InstancePlan, planned: Planned, history: History) -> bool:
@@ -242,7 +244,8 @@ def _container(
     if history.interrupted:
         return _restart(planned, container, history, now_s, fresh=True, ignored=False)
     ignored = verdict_on(plan, planned, container) is Says.IGNORE
-    return _restart(planned, container, history, now_s, fresh=ignored or plan.policy is RestartPolicy.NEVER, ignored=ignored)
+    fresh = ignored or plan.once or plan.policy is RestartPolicy.NEVER
+    return _restart(planned, container, history, now_s, fresh=fresh, ignored=ignored)
 
 
 def _restart(

@@ -81,7 +81,9 @@ def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes
     if (path := planned.spec.last_words) is None:
         return b""
     share = min(LAST_WORDS_MAX_BYTES, REPLICA_LAST_WORDS_MAX_BYTES // len(plan.everything))
-    return last_words.read(path if history.has_ended else previous_of(path), share)
+    own, *logs = (one if history.has_ended else previous_of(one) for one in (path, planned.spec.stdout, planned.spec.stderr))
+    quotes = planned.quotes_log and history.end.exit_code != 0
+    return last_words.read(own, share) or (last_words.quoted(logs)[-share:] if quotes else b"")
 
 
 def _reported(end: RunEnd, words: bytes) -> ContainerEnd:

@@ -8,18 +8,22 @@ import logging
 from collections.abc import Callable
 from dataclasses import replace
 
+from msgspec import structs
+
 from veil.agent.assignments import Assignments, Plans
 from veil.agent.dataset_guard import DatasetGuard
-from veil.agent.decisions import Decision, Observation, decide, has_ended, may_try_again
+from veil.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
 from veil.agent.ends import as_remembered, container_reports, lack_of_memory, last_end
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
 from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.references import MISSING
-from veil.agent.plan.spec import InstancePlan
+from veil.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan
 from veil.agent.probing.prober import ContainerProber
 from veil.agent.restarts import RestartRequests
 from veil.agent.status import (
+    ending_status,
     evicted,
     instance_status,
     invalid_template,
@@ -28,9 +32,11 @@ from veil.agent.status import (
     waiting_for_claim,
     waiting_for_coordinator,
 )
+from veil.agent.volumes.directories import VolumeKind
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.runtime.ports import Container, ContainerState
 from veil.slots import NamespaceSlots
+from veil.store.journal import RestartRow
 from veil.types import NO_NAMESPACE, NamespaceId, ReplicaKey
 from veil.wire.peers.containers import OOM_KILLED
 
@@ -43,6 +49,12 @@ REMOVALS_AT_ONCE = 3
 """How many Instances' volumes are removed at a time. Each takes one of the threads that starts need too: five on one core."""
 
 REMOVAL_MAX_S = 6 * 3600.0
+
+STOPPING_LOOK_S = 1.0
+"""How often the containers of a Pod with ``once`` are reported while they stop."""
+
+FENCED = "/fenced"
+"""This row among such a Pod's restarts says that its node was cut off for too long. No container has that name."""
 
 
 class InstanceReconciler:
@@ -80,7 +92,8 @@ class InstanceReconciler:
 
     async def run(self, desired: DesiredInstance) -> float | None:
         if desired.spec.get(MISSING):
-            self._assignments.publish(desired.key, object_missing(self._clock.now_s()))
+            status = object_missing(self._clock.now_s())
+            self._assignments.publish(desired.key, status if desired.stop_s is None else structs.replace(status, phase="Failed"))
             return None
         try:
             plan = self._plans.of(desired)
@@ -103,6 +116,8 @@ class InstanceReconciler:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
         if desired.reserved:
             await self._executor.make_ready(desired.key, plan)
+            return None
+        if plan.once and await self._ends_for_good(desired, plan):
             return None
         if not (desired.starts and desired.has_claims) and await self._waits(desired, plan):
             return None
@@ -129,6 +144,51 @@ class InstanceReconciler:
         await datasets.runs.see(key.text, actual)
         if running and plan.network is not None and self._networks is not None:
             await self._networks.prepare(plan.network)
+
+    async def _ends_for_good(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
+        """Stops a Pod with ``once`` that is deleted, has failed or is fenced and has no claim. False for any other."""
+        key = desired.key
+        is_cut_off = not desired.runs and not any(one.kind is VolumeKind.CLAIM for one in plan.volumes)
+        if desired.stop_s is None and not is_cut_off and not self._is_fenced(key):
+            return False
+        actual = await self._actual(key, plan)
+        if is_cut_off and desired.stop_s is None and not self._is_fenced(key) and not self._has_ended(key, plan, actual):
+            try:
+                self._restarts.put(key.text, FENCED, RestartRow(last_s=self._clock.now_s()))
+            except StorageUnavailable:
+                return False  # it is stopped like any other Instance
+        self._prober.forget(key)
+        plan = replace(plan, is_ending=True)
+        if any(map(is_running, actual)):
+            await self._stop_watched(key, plan, actual)
+        if self._assignments.goes_on(key):
+            await self._decide(key, plan)
+        return True
+
+    def _is_fenced(self, key: ReplicaKey) -> bool:
+        return bool(self._restarts.get(key.text, FENCED).last_s)
+
+    async def _stop_watched(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> None:
+        """Stops the containers, and reports them meanwhile. A further deletion may shorten their time."""
+
+        def grace_s() -> float:
+            desired = self._assignments.get(key)
+            asked_s = plan.grace_s if desired is None or desired.stop_s is None else desired.stop_s
+            return min(asked_s, DATASET_GRACE_MAX_S) if plan.datasets else asked_s
+
+        running, first_s, began_s = list(filter(is_running, actual)), grace_s(), self._clock.monotonic_s()
+        await self._decide(key, plan)
+        stopping = asyncio.create_task(self._containers.stop_all(running, grace_s=first_s))
+        try:
+            while grace_s() >= min(first_s, self._clock.monotonic_s() - began_s):
+                await asyncio.wait([stopping], timeout=STOPPING_LOOK_S)
+                if stopping.done():
+                    return stopping.result()
+                await self._decide(key, plan)
+        finally:
+            stopping.cancel()
+            await asyncio.gather(stopping, return_exceptions=True)
+        return await self._containers.stop_all(running, grace_s=0)
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
         """True if nothing of the Instance runs, or may run, until it may be started."""
@@ -208,15 +268,19 @@ class InstanceReconciler:
         actual = await self._actual(key, plan)
         if self._datasets is not None:
             await self._datasets.runs.see(key.text, actual)
+        stopping = {planned.name: ContainerHealth(ready=False) for planned in plan.lasting}
         seen = Observation(
             histories={planned.name: self._executor.history(key, planned.name) for planned in plan.everything},
             troubles=self._troubles.of(key),
-            healths=self._prober.watch(key, plan.lasting, actual),
+            healths=stopping if plan.is_ending else self._prober.watch(key, plan.lasting, actual),
             began_s=self._executor.began_s(key) if plan.deadline_s else 0.0,
             now_s=self._clock.now_s(),
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
-        status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
+        if plan.is_ending:
+            status = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key))
+        else:
+            status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         self._assignments.containers[key] = container_reports(plan, actual, seen, address)
         said = next((one.said for one in seen.troubles.values() if one.message == status.message), "")

@@ -6,6 +6,7 @@ try is Creating (Pending until something of it has run), so that a phase alone n
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from functools import partial
 from typing import Literal
 
 import msgspec
@@ -35,6 +36,7 @@ IMAGE_NOT_VERIFIED = "ImageNotVerified"
 IMAGE_PULL = "ImagePullBackOff"
 IMAGE_REFUSED_BY_NODE = "ImageRefusedByNode"
 INVALID_TEMPLATE = "InvalidTemplate"
+NODE_LOST = "NodeLost"
 NOT_READY = "NotReady"
 NOT_STARTED = "NotStarted"
 PULLING = "PullingImage"
@@ -77,6 +79,7 @@ PLAIN_WORDS = {
     DISK_PRESSURE: "a container waits: the node's disk is full",
     INITIALIZING: "an init container runs; the others wait for it",
     LOST: "a container is gone and will not be restarted",
+    NODE_LOST: "its node was cut off, and has stopped it",
     NOT_READY: "a container runs; its readiness probe does not succeed",
     NOT_STARTED: "a container runs; its startup probe or its postStart has not succeeded yet",
     OBJECT_MISSING: "an object that it refers to is missing in its namespace",
@@ -141,6 +144,21 @@ def instance_status(
         started_s=int(max((sight.container.started_s for sight in shown if sight.container and sight.running), default=0)),
         observed_s=int(now_s),
     )
+
+
+def ending_status(plan: InstancePlan, actual: Collection[Container], seen: Observation, *, is_fenced: bool) -> InstanceStatus:
+    """Returns the status of a Pod with ``once`` that is stopped for good. As in Kubernetes, the exit codes decide its phase."""
+    mains = [seen.histories[one.name] for one in plan.containers]
+    codes = [one.end.exit_code if one.has_ended else None for one in mains]
+    status = partial(
+        InstanceStatus, restarts=sum(max(0, one.count) for one in seen.histories.values()), observed_s=int(seen.now_s)
+    )
+    if running := [one.started_s for one in actual if one.state is ContainerState.RUNNING]:
+        return status(phase="Running" if any(one.started for one in mains) else "Creating", started_s=int(max(running)))
+    if set(codes) == {0} and not is_fenced:
+        return status(phase="Succeeded", reason=COMPLETED)
+    reason = NODE_LOST if is_fenced else ERROR
+    return status(phase="Failed", reason=reason, message=PLAIN_WORDS[reason], exit_code=next(filter(None, codes), 0))
 
 
 def terminating(before: InstanceStatus | None, now_s: float) -> InstanceStatus:

@@ -11,6 +11,7 @@ from uuid import UUID
 
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.claims import address_of
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
 from veil.manifest.steering import has_data, keeps_claims
 from veil.manifest.validation.rules import Broken
@@ -67,6 +68,12 @@ def _sole_use_stays(live: Obj, spec: Obj) -> Iterator[Broken]:
         yield ("spec", "accessModes"), "ReadWriteOncePod cannot be added or removed: copy the data into a claim with that mode"
 
 
+def _one_life(live: Obj, spec: Obj) -> Iterator[Broken]:
+    """Another template, and a pause, would place the Pod again."""
+    if (is_once(live) or is_once({"spec": spec})) and spec != live["spec"]:
+        yield ("spec",), "a Pod with once is immutable: delete it, and create it again"
+
+
 class KindChanges(NamedTuple):
     """Says what may change in objects of one kind, and what follows."""
 
@@ -86,7 +93,7 @@ RULES: Mapping[str, KindChanges] = {
     "NetworkPolicy": KindChanges(),
     "HorizontalPodAutoscaler": KindChanges(),
     "Workload": KindChanges(
-        immutable=(_claims_stay,),
+        immutable=(_claims_stay, _one_life),
         growing=(_claims_only_grow,),
         replacing=("template", "placement", "strategy", "confidential", "together", "trial", "everyNode"),
     ),

@@ -34,9 +34,10 @@ class ObjectWriter(Protocol):
         """
         ...
 
-    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+    async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         """Marks the object as deleted and returns it, if it has to wait for a client's finalizer or for that of ``cascade``.
 
+        A Pod with ``once`` also waits for its node, which gives its containers ``grace_s``.
         Returns None if :meth:`delete` can follow at once. Raises as :meth:`apply` does.
         """
         ...

@@ -14,7 +14,7 @@ from veil.api.ports import ExecSource
 from veil.errors import Conflict, VeilError
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import is_task
-from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended
+from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended, is_of_once
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
@@ -56,6 +56,8 @@ class PodRestarts:
             raise Conflict(f"{name} has finished permanently", hint="`veil rollout restart` runs its whole workload again")
         if is_task(instance):
             raise Conflict("a task of a pool runs at most once", hint="delete it, and create it again")
+        if is_of_once(instance):
+            raise Conflict("a Pod with once does not start afresh", hint="delete it, and create it again")
         session = await self._execs.restart(instance, grace_s=grace_s, user=user)
         now = rfc3339(self._clock.now_s())
         self._annotate(instance, lambda known: {ENDING_SINCE: now})

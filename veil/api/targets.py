@@ -56,6 +56,8 @@ class Options:
     """True if a deletion is to leave what depends on the object."""
     foreground: bool = False
     """True if the object is to stay until its dependents are deleted."""
+    grace_s: int | None = None
+    """How long a deletion gives containers to end; None for what their template says."""
     compares: bool = False
     """True if the write names the state that it expects."""
     written_as: str = ""

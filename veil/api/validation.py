@@ -15,6 +15,7 @@ from veil.manifest.fates.fields import Treatment
 from veil.manifest.kubernetes.bare_pods import with_stored_labels
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.init_resources import in_annotation
+from veil.manifest.kubernetes.once import is_once, once_field
 from veil.manifest.kubernetes.pod_placement import reads_back_as
 from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.kubernetes.task_pools import is_pool
@@ -206,7 +207,9 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
     """Returns the object without the fields that its schema lacks and that it can do without, and warnings of them."""
     warnings = []
 
-    def drops(path: Path) -> bool:
+    def drops(path: Path, is_known: bool) -> bool:
+        if is_known and not ("template" in path and once_field(path) and not is_once(located.value)):
+            return False
         fate, where = fate_of(located, path), path_text(located.written_at(path))
         if fate is None:
             warnings.extend([f'unknown field "{where}"'] if validation == "Warn" else [])
@@ -219,8 +222,8 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
     return _prune(located.value, schema(located.value["kind"]), (), drops), tuple(warnings)
 
 
-def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path], bool]) -> Any:
-    """``value`` without the fields that ``allowed`` does not know and that ``drops`` agrees to."""
+def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path, bool], bool]) -> Any:
+    """``value`` without the fields that ``drops`` agrees to, which is told whether ``allowed`` knows them."""
     if isinstance(value, list) and isinstance(allowed.get("items"), dict):
         return [_prune(item, allowed["items"], (*path, index), drops) for index, item in enumerate(value)]
     if not isinstance(value, dict) or "properties" not in allowed:
@@ -228,7 +231,8 @@ def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path], bool
     kept = {}
     for key, sub in value.items():
         if key in allowed["properties"]:
-            kept[key] = _prune(sub, allowed["properties"][key], (*path, key), drops)
-        elif allowed.get("additionalProperties") is not False or not drops((*path, key)):
+            if not drops((*path, key), True):
+                kept[key] = _prune(sub, allowed["properties"][key], (*path, key), drops)
+        elif allowed.get("additionalProperties") is not False or not drops((*path, key), False):
             kept[key] = sub
     return kept

@@ -43,6 +43,7 @@ from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.bare_pods import workload_name
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
@@ -300,12 +301,14 @@ class Verbs:
                 hint=f"a {kind_of(live)} has that name: `veil delete {kind_of(live).lower()}/{target.name}` deletes it",
             )
         orphaned = orphans.without_dependents(live) if options.orphans else live
-        if options.dry_run or live["metadata"].get("deletionTimestamp"):
+        if options.dry_run:
             return live
+        if live["metadata"].get("deletionTimestamp"):
+            return (await self._writer.defer(live, "", options.grace_s) if is_once(live) else None) or live
         if orphaned != live:
             live = await self._writer.apply(Admitted.of(orphaned), live)
         cascade = ORPHAN if options.orphans else FOREGROUND if options.foreground else ""
-        if kind.anchored and (waiting := await self._writer.defer(live, cascade)) is not None:
+        if kind.anchored and (waiting := await self._writer.defer(live, cascade, options.grace_s)) is not None:
             if names := of_programs(finalizers_of(waiting)):
                 remark(f"{target.name} stays until a client removes {', '.join(names)} from its metadata.finalizers")
             return waiting
@@ -350,7 +353,9 @@ class Verbs:
             raise InvalidInput("metadata.name: a name cannot be changed")
         if kind.cordons and not caller.controllers:
             return await self._cordon(caller, kind, live, new, options)
-        kept = {key: live["metadata"][key] for key in _SERVERS_METADATA if key in live["metadata"]}
+        kept = {
+            key: live["metadata"][key] for key in (*_SERVERS_METADATA, "deletionGracePeriodSeconds") if key in live["metadata"]
+        }
         local = {key: metadata[key] for key in metadata if key not in _SERVERS_METADATA}
         new = {**new, "metadata": {**local, **kept}}
         if status_only:
@@ -464,7 +469,13 @@ class Verbs:
                 if shown is not None and shown["metadata"]["uid"] == new["metadata"]["uid"]:
                     new = await self._end(kind, self._store.put(new))
             return new, warnings
-        if live is not None and _may_go(new) and not _may_go(live) and live["metadata"].get("deletionTimestamp"):
+        if (
+            live is not None
+            and not is_once(live)
+            and _may_go(new)
+            and not _may_go(live)
+            and live["metadata"].get("deletionTimestamp")
+        ):
             await self._writer.release(new)
             return self._remove(kind, new), warnings
         new = self._store.put(new)

@@ -17,7 +17,7 @@ import msgspec
 from aiohttp import web
 
 from veil.api.kinds import POD, Kind
-from veil.api.kubernetes.held_pods import HeldPods
+from veil.api.kubernetes.held_pods import HeldPods, with_last_status
 from veil.api.status import status_of
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
@@ -154,8 +154,8 @@ class Watch:
             return _line(*change) if (change := self._held.change(event)) else b""
         if key not in self._seen and not self._concerned(obj):
             return b""
-        if self._held and event.type == "MODIFIED" and self._held.outlasts(obj):
-            return b""  # the Instance has lost the Pod's name by now, and the event of its deletion follows
+        if self._held and event.type == "MODIFIED" and self._held.is_leaving(obj):
+            return b""
         before = self._seen.get(key, event.before)
         matches = self._match(obj)
         if event.type == "DELETED":
@@ -192,6 +192,7 @@ class Watch:
         _, shown = self._renamed.pop(key, ("", {}))
         if not is_own:
             return self._show(obj)
+        shown = with_last_status(shown, obj)
         return {**shown, "metadata": {**shown["metadata"], "resourceVersion": obj["metadata"]["resourceVersion"]}}
 
     def _has_successor(self, key: tuple[str, str]) -> bool:

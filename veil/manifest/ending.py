@@ -32,8 +32,8 @@ class WorkOutcome(NamedTuple):
 
 
 def ends(template: Obj) -> bool:
-    """True if the template's containers are to end by themselves."""
-    return bool(template.get("restartPolicy", "Always") != "Always")
+    """True if the template's containers are to end by themselves, or with their node."""
+    return bool(template.get("restartPolicy", "Always") != "Always" or template.get("once"))
 
 
 def is_to_end(spec: Obj) -> bool:
@@ -45,8 +45,10 @@ def is_to_end(spec: Obj) -> bool:
 
 
 def has_one_try(spec: Obj) -> bool:
-    """True for a single Pod that never restarts, and for a Job of such Pods that allows no second try, also after a lost node."""
+    """True for a single Pod that has ``once`` or never restarts, and for a Job with no second try, also after a lost node."""
     template = spec.get("template") or {}
+    if template.get("once"):
+        return True
     is_final = template.get("restartPolicy") == "Never" and not template.get("backoffLimit")
     return "parallelism" in spec and is_final and not forgives_nodes(rules_of(template))
 

@@ -1,9 +1,12 @@
 """Checks whether an object's public part fits on the chain, whatever its digests and its status turn out to be. Pure."""
 
+from msgspec.structs import replace
+
 from veil.errors import FieldError, LimitExceeded, ManifestInvalid
 from veil.manifest.datasets import datasets_of
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import cronjobs
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.wishes import without_wishes
 from veil.manifest.placement import rules_in, rules_of
 from veil.manifest.runtime_class import class_of
@@ -13,7 +16,7 @@ from veil.types import Obj
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX, TAG_BYTES
 from veil.wire.forms import write_envelope
 from veil.wire.objects import NAME_MAX_CHARS, Annex, Envelope
-from veil.wire.steering import PLACE_CHARS, Steering
+from veil.wire.steering import DELETION_GRACE_MAX_S, PLACE_CHARS, Steering
 
 WIDEST_RECORD = WorkOutcome(2**32, 1000, "BackoffLimitExceeded", 2**33)
 """Room is kept for this record: the end of a Job has to be written without its owner's help."""
@@ -71,6 +74,8 @@ def _widest(obj: Obj) -> Envelope:
     if obj["kind"] == "Workload":
         record = WIDEST_RECORD if "parallelism" in spec else None
         steering = steering_of(spec, record, (_WIDEST_PLACE,) * spec.get("replicas", 1))
+        if is_once(obj):  # the marks of its deletion take the place of the record, and more room
+            steering = replace(steering, ended=None, once=True, notes=bytes(32), deleted_at=2**33, grace=DELETION_GRACE_MAX_S)
     elif obj["kind"] == "PersistentVolumeClaim":
         steering = Steering(places=(_WIDEST_PLACE,))
     return Envelope(

@@ -48,6 +48,7 @@ def features_of(template: _Part) -> tuple[str, ...]:
         > template.get("terminationGracePeriodSeconds", _GRACE_DEFAULT_S),
         Feature.LOOSE_NAMES: _has_loose_names(template) or any(one["name"] == RESERVED_NAME for one in containers),
         Feature.UPLINK: "uplink" in template,
+        Feature.ONCE: bool(template.get("once")),
         Feature.TASK_SLOTS: POOL in template,
         Feature.LONG_SEARCH_LIST: len(searches) > SEARCHES_MAX or len(" ".join(searches)) > SEARCHES_MAX_CHARS,
     }

@@ -102,7 +102,9 @@ class Duties:
             once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
             once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
             once_caught_up("reasons why instances do not run", protocols.words.sync, WORDS_S),
-            once_caught_up("containers", protocols.containers.sync, WORDS_S, rest_s=REPORTS_REST_S, woken_by_kinds=("Instance",)),
+            once_caught_up(
+                Duty.CONTAINERS, protocols.containers.sync, WORDS_S, rest_s=REPORTS_REST_S, woken_by_kinds=("Instance",)
+            ),
             Periodic("logs of child processes", ChildLogs(parts.base.settings.directory).sync, LOGS_S),
             once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
             once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from veil.errors import FieldError, ManifestInvalid, MeshUnavailable
 from veil.manifest.envelope_room import require_released_room, require_room_for_rules, rules_gained
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.values import organisations
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
@@ -52,6 +53,8 @@ class Enveloping:
         obj = {"kind": parts.kind, "metadata": metadata, "spec": wanted.spec}
         if organisations.named_in(obj) and not organisations.named_in(live):
             self._require(compatibility.NAMED_ORGANISATIONS, organisations.FIELD)
+        if is_once(obj):
+            self._require(compatibility.SINGLE_RUNS, "once")
         if gained := rules_gained(obj, live):
             self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
         if "uplink" in (wanted.spec.get("template") or ()):

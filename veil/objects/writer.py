@@ -204,11 +204,11 @@ class ChainWriter:
         noted = await self._sharing.noted(before, notes, live, self._readers(before, live["spec"]), insists=insists)
         return await self._steer(live, noted, insists=insists)
 
-    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+    async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         """Marks an object as deleted if it has to wait, see :class:`veil.api.ports.ObjectWriter`."""
         row = row_of(obj, self._projection)
         before = envelope_of(row) if row is not None and not row.deleting else None
-        marked = self._sharing.marked(before, obj, cascade) if before is not None else None
+        marked = self._sharing.marked(before, obj, cascade, grace_s) if before is not None else None
         return None if marked is None else await self._steer(obj, NotedEnvelope(marked))
 
     async def spare(self, obj: Obj) -> bool:

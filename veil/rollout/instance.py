@@ -5,9 +5,10 @@ from dataclasses import replace
 from datetime import datetime
 
 from veil.manifest.ending import RECORD, ended, is_to_end
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
-from veil.rollout.pod_identity import SINGLE_POD
+from veil.rollout.pod_identity import ONCE, SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 from veil.types import Obj
@@ -128,6 +129,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
     metadata = workload["metadata"]
     name = metadata["name"]
     owner = {"apiVersion": API_VERSION, "kind": "Workload", "name": name, "uid": metadata.get("uid", ""), "controller": True}
+    marks = {SINGLE_POD: owner["uid"]} | ({ONCE: "true"} if is_once(workload) else {})
     return {
         "apiVersion": API_VERSION,
         "kind": "Instance",
@@ -136,7 +138,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
             "namespace": metadata["namespace"],
             "labels": {**metadata.get("labels", {}), **instance_labels(name, generation, replica)},
             "ownerReferences": [owner],
-            **({"annotations": {SINGLE_POD: owner["uid"]}} if is_bare(workload.get("spec", {})) else {}),
+            **({"annotations": marks} if is_bare(workload.get("spec", {})) else {}),
             **({"finalizers": [STOPPED]} if _one_after_the_other(workload.get("spec", {})) else {}),
         },
         "spec": {"workload": name, "generation": generation, "replica": replica},

@@ -6,7 +6,7 @@ and the beginning of another. Each home node finds out for itself, from what win
 
 from collections.abc import Mapping
 
-from veil.types import rfc3339
+from veil.types import Obj, rfc3339
 from veil.wire.placement.rounds import InstanceStatus
 
 BEGUN_ANEW = "veil.dev/begun-anew"
@@ -21,11 +21,24 @@ DELETED = "veil.dev/pod-deleted"
 SINGLE_POD = "veil.dev/single-pod"
 """This annotation has the uid of the Pod without an owner that an Instance runs."""
 
+ONCE = "veil.dev/once"
+"""The Instance of a Pod with ``once`` has this annotation, and one identity for life."""
+
 RUNS_SINCE = "veil.dev/runs-since"
 """This annotation says where and since when the present pod runs."""
 
 _COUNTED = "*"
 """This mark follows RUNS_SINCE once this node has seen that pod end, so that the next start is not counted again."""
+
+
+def is_of_once(instance: Obj) -> bool:
+    """True for the Instance of a Pod with ``once``, also after that Pod is gone."""
+    return ONCE in (instance["metadata"].get("annotations") or {})
+
+
+def metrics_name(instance: Obj) -> str:
+    """Returns the name of an Instance's PodMetrics."""
+    return str(instance["spec"]["workload"] if is_of_once(instance) else instance["metadata"]["name"])
 
 
 def ended(annotations: Mapping[str, str], now: str) -> dict[str, str | None]:
@@ -39,7 +52,7 @@ def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> 
 
     All of its containers run then, so that a later start without a restart is one of the whole.
     """
-    if status.phase != "Running" or not status.started_s or not peer:
+    if status.phase != "Running" or not status.started_s or not peer or ONCE in annotations:
         return {}
     now, known = f"{peer}.{status.started_s}", annotations.get(RUNS_SINCE, "")
     where, _, since = known.rstrip(_COUNTED).partition(".")

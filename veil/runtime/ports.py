@@ -100,13 +100,16 @@ class ContainerSpec:
     labels: Mapping[str, str] = field(default_factory=dict)
     """The runtime stores these and returns them in its list: that is how containers are adopted after a restart."""
     last_words: Path | None = None
-    """A file that it can write as /dev/termination-log, where the driver has mounts."""
+    """A file that it can write as ``last_words_at``, where the driver has mounts."""
+    last_words_at: str = TERMINATION_LOG
+    sysctls: Mapping[str, str] = field(default_factory=dict)
+    """Settings of the kernel for its own namespaces."""
 
     @property
     def all_mounts(self) -> Sequence[Mount]:
-        if self.last_words is None or any(one.destination in ("/dev", TERMINATION_LOG) for one in self.mounts):
+        if self.last_words is None or any(one.destination in ("/dev", self.last_words_at) for one in self.mounts):
             return self.mounts
-        return (*self.mounts, Mount(source=self.last_words, destination=TERMINATION_LOG))
+        return (*self.mounts, Mount(source=self.last_words, destination=self.last_words_at))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -39,6 +39,7 @@ class Feature(StrEnum):
     TASK_SLOTS = "task-slots"
     UPLINK = "uplink"
     """Of machines, only those with containerd give it."""
+    ONCE = "once"
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):

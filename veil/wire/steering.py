@@ -26,6 +26,9 @@ ClaimOrigin = tuple[Bytes16, UInt]
 """Names the object for which a claim's directory was made: its uid, and how many characters of the claim's name are the volume of
 a StatefulSet. With 0 it is an earlier claim of that name. So a claim can name no data of another name."""
 
+DELETION_GRACE_MAX_S = 3600
+"""No node gives a container more."""
+
 SEALED_SIZE_BYTES = 56
 """Eight bytes in a sealed box."""
 
@@ -78,6 +81,8 @@ class Steering(ExtensibleMessage, frozen=True):
     """The finalizer by which that deletion waits for the object's dependents."""
     stopping: bool = False
     """True if a workload's replicas end while its deletion waits."""
+    grace: Annotated[int, Meta(ge=0, le=DELETION_GRACE_MAX_S)] | None = None
+    """How many seconds the containers of a deleted Pod with ``once`` get. Its node stops them, and keeps its binding."""
 
     @property
     def leaves_data(self) -> bool:

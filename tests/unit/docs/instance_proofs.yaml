@@ -153,6 +153,8 @@ Initializing:
   - tests/unit/agent/test_init_containers.py::test_each_waits_for_the_one_before
 NotStarted:
   - tests/unit/agent/probing/test_probes.py::test_a_startup_probe_holds_back_the_others
+NodeLost:
+  - tests/unit/node/tasks/test_once.py::test_a_host_that_is_fenced_ends_it_for_good
 NotReady:
   - tests/unit/agent/probing/test_probes.py::test_ready_follows_the_readiness_probe_and_nothing_is_restarted
 Unhealthy:

@@ -7,6 +7,16 @@ CORRECTED: Entries = {
     Name("commands", "veil cluster deploy", "--delay-s"): {"default": 14 * 24 * 3600},
     # The claim of a StatefulSet's replica needs a long name, and Kubernetes allows dots. Every earlier name stays valid.
     Name("schemas", "PersistentVolumeClaim.metadata", "name"): {"pattern": "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"},
+    # Variables and the files of a secret volume have Kubernetes' names. Every earlier name stays valid.
+    **{
+        Name("schemas", f"{workload}.spec.template.{owner}", member): {"pattern": pattern}
+        for workload in ("Workload", "CronJob.spec.workload")
+        for owner, member, pattern in (
+            ("containers[].env[]", "name", "^[ -<>-~]+$"),
+            ("initContainers[].env[]", "name", "^[ -<>-~]+$"),
+            ("volumes[].secret.files", "(name)", r"^(?!/)(?!(.*/)?\.\.?(/|$)).*[^/]$"),
+        )
+    },
 }
 
 

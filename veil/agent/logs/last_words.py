@@ -1,11 +1,15 @@
 """Keeps what a container writes to /dev/termination-log. The file lies beside its logs, and so counts as its disk."""
 
 import os
+from collections.abc import Iterable
 from pathlib import Path
 
 from veil.agent.logs.files import previous_of
 from veil.durable import replace_file
 from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
+
+QUOTED_MAX_BYTES, QUOTED_MAX_LINES = 2048, 80
+"""How much of a log stands for a missing message, as in Kubernetes."""
 
 
 def prepare(path: Path) -> None:
@@ -31,3 +35,9 @@ def read(path: Path, at_most_bytes: int = LAST_WORDS_MAX_BYTES) -> bytes:
             return file.read(at_most_bytes)
     except FileNotFoundError:
         return b""
+
+
+def quoted(logs: Iterable[Path]) -> bytes:
+    """Returns the end of these logs, one after the other."""
+    end = b"".join(read(log, QUOTED_MAX_BYTES) for log in logs)[-QUOTED_MAX_BYTES:]
+    return b"".join(end.splitlines(keepends=True)[-QUOTED_MAX_LINES:])

@@ -65,6 +65,8 @@ class DesiredInstance:
     """True if one of them waits for it to end: containers that it has may restart, as those of a pod do."""
     runs: bool = True
     """True if it may run at all now. Where not it is stopped, and kept for when it may."""
+    stop_s: int | None = None
+    """The grace period of a Pod with ``once`` that is deleted or has failed. It ends for good, and keeps its status and logs."""
 
 
 def container_id(key: ReplicaKey, container: str) -> str:

@@ -9,6 +9,7 @@ Source: Kubernetes, "Configure Liveness, Readiness and Startup Probes"; kubelet 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from ipaddress import IPv4Address
 from typing import Any, Protocol
 
 PERIOD_DEFAULT_S = 10
@@ -44,6 +45,8 @@ class HttpAction:
     path: str = "/"
     scheme: str = "HTTP"
     headers: tuple[tuple[str, str], ...] = ()
+    host: str = ""
+    """The address to ask, from inside the container's network; empty for the container itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +54,7 @@ class TcpAction:
     """A probe that succeeds when the port accepts a connection."""
 
     port: int
+    host: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,10 +167,17 @@ def action_of(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Action:
     if "httpGet" in given:
         asked = given["httpGet"]
         headers = tuple((str(entry["name"]), str(entry["value"])) for entry in asked.get("httpHeaders") or ())
-        return HttpAction(_port(asked, ports), str(asked.get("path", "/")), str(asked.get("scheme", "HTTP")), headers)
+        return HttpAction(
+            _port(asked, ports), str(asked.get("path", "/")), str(asked.get("scheme", "HTTP")), headers, _host(asked)
+        )
     if "grpc" in given:
         return GrpcAction(_port(given["grpc"], {}), str(given["grpc"].get("service", "")))
-    return TcpAction(_port(given["tcpSocket"], ports))
+    return TcpAction(_port(given["tcpSocket"], ports), _host(given["tcpSocket"]))
+
+
+def _host(asked: Mapping[str, Any]) -> str:
+    """A name is refused, because the node would resolve it outside the container's network."""
+    return str(IPv4Address(asked["host"])) if asked.get("host") else ""
 
 
 def _port(asked: Mapping[str, Any], ports: Mapping[str, Any]) -> int:

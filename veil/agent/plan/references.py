@@ -133,6 +133,8 @@ def _field(path: str, template: Obj) -> str:
     for kind in ("labels", "annotations"):
         if path.startswith(f"metadata.{kind}['"):
             return literal(str(((template.get("metadata") or {}).get(kind) or {}).get(path.split("'")[1], "")))
+    if path == "metadata.name" and template.get("once") and "hostname" in template:
+        return f"$({path})"
     return "$(HOSTNAME)" if path == "metadata.name" and template.get("identity") in (NUMBER, OWN_NAME) else _FIELDS[path]
 
 

@@ -5,6 +5,22 @@ from typing import Any, NamedTuple
 
 from veil.runtime.isolation import CAPABILITIES
 
+SAFE_SYSCTLS = (
+    "kernel.shm_rmid_forced",
+    "net.ipv4.ip_local_port_range",
+    "net.ipv4.ip_local_reserved_ports",
+    "net.ipv4.ip_unprivileged_port_start",
+    "net.ipv4.ping_group_range",
+    "net.ipv4.tcp_fin_timeout",
+    "net.ipv4.tcp_keepalive_intvl",
+    "net.ipv4.tcp_keepalive_probes",
+    "net.ipv4.tcp_keepalive_time",
+    "net.ipv4.tcp_rmem",
+    "net.ipv4.tcp_syncookies",
+    "net.ipv4.tcp_wmem",
+)
+"""Kubernetes 1.34 allows these to every Pod. Each holds for one network or IPC namespace."""
+
 
 class Security(NamedTuple):
     """The fields of a :class:`~veil.runtime.ports.ContainerSpec` that ``securityContext`` sets."""
@@ -29,6 +45,14 @@ def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Se
     if "fsGroup" in whole:
         groups.append(int(whole["fsGroup"]))
     return Security(user, tuple(groups), bool(said.get("runAsNonRoot", False)), _capabilities(own.get("capabilities") or {}))
+
+
+def sysctls_of(template: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the template's settings of the kernel. Raises KeyError, TypeError, ValueError."""
+    asked = {str(one["name"]): str(one["value"]) for one in (template.get("securityContext") or {}).get("sysctls") or ()}
+    if asked.keys() - SAFE_SYSCTLS:
+        raise ValueError("a sysctl is not safe")
+    return asked
 
 
 def _capabilities(said: Mapping[str, Any]) -> tuple[str, ...] | None:

@@ -20,12 +20,13 @@ from veil.agent.plan.network_spec import Network, aliases_of, network_of
 from veil.agent.plan.probes import Probes, probes_of
 from veil.agent.plan.resource_fields import asked
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.plan.security import security_of
+from veil.agent.plan.security import security_of, sysctls_of
 from veil.agent.volumes.directories import HostsFile, Volume, VolumeKind, mounts_of, volumes_of
 from veil.datasets.programs import changes_of, of_the_machine
 from veil.errors import InvalidInput
 from veil.manifest.datasets import datasets_of
 from veil.manifest.job_policies import Rule, rules_of
+from veil.manifest.kubernetes.once import as_honoured, needing_isolation
 from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
 from veil.manifest.runtime_class import class_of
 from veil.manifest.sidecars import is_sidecar, lasting
@@ -35,7 +36,7 @@ from veil.runtime.classes import RuntimeClass
 from veil.runtime.images.credentials import Logins
 from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.isolation import MAX_HOSTNAME_CHARS
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.runtime.ports import TERMINATION_LOG, ContainerSpec, Mount
 from veil.types import Secret
 from veil.wire.names import is_dotted, is_label
 from veil.wire.needs import ContainerResources
@@ -70,6 +71,8 @@ class Planned:
     probes: Probes = Probes()
     post_start: HookAction | None = None
     pre_stop: HookAction | None = None
+    quotes_log: bool = False
+    """True if the end of its log stands for the termination message of a failed run that wrote none."""
     init: bool = False
     sidecar: bool = False
     """An init container that stays: the next one begins once it has started, and it ends after the others."""
@@ -84,6 +87,9 @@ class InstancePlan:
     policy: RestartPolicy
     grace_s: int
     containers: tuple[Planned, ...]
+    once: bool = False
+    is_ending: bool = False
+    """True if no container is started any more."""
     restarts_max: int | None = None
     """How often a container that failed is started again; None for what the policy says."""
     failure_rules: tuple[Rule, ...] = ()
@@ -203,7 +209,7 @@ class _Shared:
 def plan_instance(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
     """Returns what the runtime should have of an Instance. Raises InvalidInput for a template that cannot be run."""
     try:
-        return _plan(desired, surroundings)
+        return _plan(replace(desired, spec=as_honoured(desired.spec)), surroundings)
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise InvalidInput(
             f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
@@ -224,6 +230,7 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
         policy=RestartPolicy(template.get("restartPolicy", RestartPolicy.ALWAYS)),
         grace_s=shared.grace_s,
         containers=tuple(_planned(container, shared) for container in containers),
+        once=bool(template.get("once")),
         restarts_max=None if template.get("backoffLimit") is None else int(template["backoffLimit"]),
         failure_rules=rules_of(template),
         deadline_s=int(template.get("activeDeadlineSeconds") or 0),
@@ -269,9 +276,13 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
     own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
     others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
     hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
+    if "hostname" in template and not is_label(hostname := str(template["hostname"])):
+        raise ValueError("its hostname is invalid")
     names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
     home, by_runtime = surroundings.network_home, surroundings.network_by_runtime
     network = network_of(template, home, desired.namespace, names, own=desired.own, by_runtime=by_runtime)
+    if needing_isolation(template) and (network is None or template.get("hostIPC") or datasets_of(template)):
+        raise ValueError("sysctls and the hosts of probes need namespaces of its own")
     has_loopback_only = network is None and home is not None and not by_runtime and not template.get("hostNetwork")
     grace_max_s = DATASET_GRACE_MAX_S if datasets_of(template) else GRACE_MAX_S
     return _Shared(
@@ -358,6 +369,8 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         stdout=log_paths.stream(desired.key.text, name, "stdout"),
         stderr=log_paths.stream(desired.key.text, name, "stderr"),
         last_words=None if datasets_of(desired.spec) else log_paths.last_words(desired.key.text, name),
+        last_words_at=_last_words_at(container),
+        sysctls=sysctls_of(desired.spec),
         labels=container_labels(desired.key, name, node=node, grace_s=shared.grace_s, spec_digest=digest, sidecar=sidecar),
     )
     return Planned(
@@ -370,9 +383,17 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         probes=probes_of(container),
         post_start=hook_of(container, Hook.POST_START),
         pre_stop=hook_of(container, Hook.PRE_STOP),
+        quotes_log=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
         sidecar=sidecar > 0,
         changes=changes_of(desired.spec, container, spec.command, spec.args) if datasets_of(desired.spec) else {},
     )
+
+
+def _last_words_at(container: Mapping[str, Any]) -> str:
+    path = str(container.get("terminationMessagePath", TERMINATION_LOG))
+    if not path.startswith("/") or ".." in path.split("/"):
+        raise ValueError("a terminationMessagePath is invalid")
+    return path
 
 
 def _words(value: Any) -> tuple[str, ...]:
@@ -384,7 +405,7 @@ def _words(value: Any) -> tuple[str, ...]:
 def _number(desired: DesiredInstance) -> dict[str, str]:
     """Which part of the work is its own, as programs of Kubernetes' indexed Jobs ask for it."""
     ends = desired.spec.get("restartPolicy", RestartPolicy.ALWAYS) != RestartPolicy.ALWAYS
-    return {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends else {}
+    return {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends and not desired.spec.get("once") else {}
 
 
 def _environment(desired: DesiredInstance, container: Mapping[str, Any], node: str, hostname: str) -> dict[str, str]:
@@ -397,4 +418,5 @@ def _environment(desired: DesiredInstance, container: Mapping[str, Any], node: s
     }
     given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
     figures = asked((value for _, value in given), str(container["name"]), desired.resources.containers)
-    return environment(given, {"HOSTNAME": hostname, **addresses.FIELDS, **figures, **own}) | own
+    named = {"metadata.name": desired.workload} if "hostname" in desired.spec else {}
+    return environment(given, {"HOSTNAME": hostname, **named, **addresses.FIELDS, **figures, **own}) | own

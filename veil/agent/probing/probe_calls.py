@@ -43,7 +43,8 @@ class ProbeCalls:
         """True if the probe succeeded in time. Raises VeilError when the runtime could not have it asked."""
         if isinstance(action, ExecAction):
             return await self._exec(id, action, timeout_s)
-        for address in dict.fromkeys((self._address_of(id), LOOPBACK)):
+        named = "" if isinstance(action, GrpcAction) else action.host
+        for address in [named] if named else dict.fromkeys((self._address_of(id), LOOPBACK)):
             made = await self._runtime.open_socket(id)  # how long that takes says nothing of the program
             try:
                 async with asyncio.timeout(timeout_s):

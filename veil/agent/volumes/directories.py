@@ -155,6 +155,7 @@ def volumes_of(
         limit = 0 if size is None else parse_bytes(size)
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
             source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
+        is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
         volumes[name] = Volume(
             name=name,
             kind=kind,
@@ -164,12 +165,12 @@ def volumes_of(
             limit_bytes=limit,
             file_mode=int(what.get("defaultMode", FILE_MODE)) & 0o777,
             file_modes={str(file): int(mode) & 0o777 for file, mode in (what.get("modes") or {}).items()},
-            read_only=bool(files or dataset) or bool(what.get("readOnly", False)),
+            read_only=is_of_files or bool(dataset) or bool(what.get("readOnly", False)),
             export=export,
             dataset=dataset,
             must_be=str(what.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
             image_files=kind is VolumeKind.CLAIM and bool(what.get("imageFiles", False)),
-            places=_places_in(template, name) if files else {},
+            places=_places_in(template, name) if is_of_files else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return volumes

@@ -1,4 +1,7 @@
-"""Hides the files of a template's secret volumes from users who may not read Secrets. A confidential template can hold them."""
+"""Hides the files of a template's secret volumes from users who may not read Secrets. A confidential template can hold them.
+
+The variables of a Pod with ``once`` are hidden too: the virtual node writes the values of Secrets there.
+"""
 
 from typing import Any
 
@@ -7,11 +10,13 @@ from veil.api.access.read_only_accounts import Guest
 from veil.api.ports import Caller
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
+from veil.manifest.kubernetes.once import is_once
 from veil.types import Obj
 
 HIDDEN = "(hidden: you may not read Secrets)"
 
 _WITH_TEMPLATES = ("Workload", "CronJob", "Revision")
+_FORMS = ("files", "binary")
 
 
 def reads_secrets(caller: Caller, namespace: str) -> bool:
@@ -25,7 +30,8 @@ def as_permitted(caller: Caller, obj: Obj) -> Obj:
     """Returns a stored object as ``caller`` may read it."""
     if caller.user is None or obj["kind"] not in _WITH_TEMPLATES or reads_secrets(caller, obj["metadata"]["namespace"]):
         return obj
-    return {key: _hidden(key, value) for key, value in obj.items()}
+    with_variables = is_once((obj.get("spec") or {}).get("workload") or obj)
+    return {key: _hidden(key, value, with_variables) for key, value in obj.items()}
 
 
 def check_whole(obj: Obj) -> None:
@@ -34,13 +40,19 @@ def check_whole(obj: Obj) -> None:
         raise Forbidden("the template has secret files that were hidden when you read it", hint="patch only what you change")
 
 
-def _hidden(key: str, value: Any) -> Any:
+def _hidden(key: str, value: Any, with_variables: bool) -> Any:
     if isinstance(value, list):
-        return [_hidden("", item) for item in value]
+        return [_hidden(key, item, with_variables) for item in value]
     if not isinstance(value, dict):
         return value
     if key == "annotations":  # kubectl keeps a copy of the manifest in one
-        return {name: text for name, text in value.items() if not ("secret" in str(text) and "files" in str(text))}
-    if key == "secret" and isinstance(value.get("files"), dict):
-        return {**value, "files": dict.fromkeys(value["files"], HIDDEN)}
-    return {name: _hidden(name, item) for name, item in value.items()}
+        return {name: text for name, text in value.items() if not _has_secrets(str(text), with_variables)}
+    if key == "secret":
+        return value | {form: dict.fromkeys(value[form], HIDDEN) for form in _FORMS if isinstance(value.get(form), dict)}
+    if key == "env" and with_variables and "value" in value:
+        return value | {"value": HIDDEN}
+    return {name: _hidden(name, item, with_variables) for name, item in value.items()}
+
+
+def _has_secrets(manifest: str, with_variables: bool) -> bool:
+    return ("secret" in manifest and any(form in manifest for form in _FORMS)) or (with_variables and '"env"' in manifest)

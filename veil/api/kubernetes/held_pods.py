@@ -3,10 +3,11 @@
 from collections.abc import Callable
 
 from veil.api.kubernetes import pod_names
+from veil.api.kubernetes.pod_status import PodStatus
 from veil.manifest.kubernetes import bare_pods
 from veil.manifest.values.selectors import Match
 from veil.objects.metadata.finalizers import is_waiting
-from veil.rollout.pod_identity import SINGLE_POD
+from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import Obj
 
@@ -34,6 +35,10 @@ class HeldPods:
         pod = self._store.find("Workload", metadata["namespace"], instance["spec"]["workload"]) if uid else None
         return pod if pod is not None and pod["metadata"]["uid"] == uid and self._is_held(pod) else None
 
+    def is_leaving(self, instance: Obj) -> bool:
+        """True if the Instance has lost its Pod's name by now, and the event of its deletion follows."""
+        return self.outlasts(instance) is not None or (is_of_once(instance) and pod_names.is_left(self._store, instance))
+
     def after(self, instance: Obj) -> Obj | None:
         """Returns the Pod that outlasts a deleted Instance, with the version of that deletion."""
         if (pod := self.outlasts(instance)) is None:
@@ -57,3 +62,10 @@ class HeldPods:
         if not is_waiting(pod) or not bare_pods.holds(pod):
             return False
         return pod_names.called(self._store, pod["metadata"]["namespace"], pod["metadata"]["name"]) is None and self._match(pod)
+
+
+def with_last_status(sent: Obj, instance: Obj) -> Obj:
+    """Returns a Pod with ``once`` as it has ended, which a watch that lags has not sent yet; anything else as it is."""
+    if sent.get("kind") != "Pod" or not is_of_once(instance):
+        return sent
+    return sent | {"status": PodStatus(instance["metadata"]["uid"], sent["spec"], instance.get("status") or {}).shown()}

@@ -77,12 +77,17 @@ class PodStatus:
 
     @property
     def _is_initialised(self) -> bool:
-        return self._phase in ("Running", "Terminating", "Succeeded") or all(map(self._has_done_its_part, self._inits))
+        return self._phase in ("Running", "Terminating", "Succeeded") or not self._incomplete
+
+    @property
+    def _incomplete(self) -> list[str]:
+        return [one["name"] for one in self._inits if not self._has_done_its_part(one)]
 
     @property
     def _is_between_runs(self) -> bool:
         """In Kubernetes a Pod does not become Pending again when a container waits for its restart."""
-        return self._phase == "Creating" and self._is_initialised and self._reason in _BETWEEN_RUNS
+        has_run = any("lastState" in self._report(one) for one in self.spec["containers"])
+        return self._phase == "Creating" and (has_run or (self._is_initialised and self._reason in _BETWEEN_RUNS))
 
     @property
     def _start_time(self) -> str:
@@ -107,7 +112,10 @@ class PodStatus:
         if self._is_placed or self._reason not in _BEING_PLACED:
             yield self._condition("PodScheduled", "Unschedulable", holds=self._is_placed, like="Placed")
         if self._is_placed:
-            yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed")
+            said = (
+                {} if self._is_initialised else {"message": f"containers with incomplete status: [{' '.join(self._incomplete)}]"}
+            )
+            yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed") | said
             yield self._condition("ContainersReady", unready, holds=ready, like="Ready")
         yield self._condition("Ready", unready, holds=ready, like="Ready")
         yield from (one for one in self.status.get("conditions") or () if one.get("type") != "Ready")
@@ -120,9 +128,9 @@ class PodStatus:
     def _container(self, container: Obj, *, is_init: bool) -> Obj:
         report, is_step = self._report(container), is_init and not is_sidecar(container)
         count = int(report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts")) or 0)
-        state, last = report.get("state") or self._implied(is_init=is_init, is_step=is_step), report.get("lastState", {})
+        state, last = report.get("state") or self._implied(container, is_step=is_step), report.get("lastState", {})
         if is_step and self._is_initialised and "terminated" not in state:
-            state = self._implied(is_init=True, is_step=True)
+            state = self._implied(container, is_step=True)
         runs, is_alone = "running" in state, len(self.spec["containers"]) + sum(map(is_sidecar, self._inits)) == 1
         ready = runs and bool(self.status.get("ready") or (report.get("ready") and not is_alone))
         run_id, last_id = (self._run_id(container, number) for number in (count, count - ("waiting" not in state)))
@@ -138,7 +146,7 @@ class PodStatus:
             **({"containerID": run_id} if last or "waiting" not in state else {}),
         }
 
-    def _implied(self, *, is_init: bool, is_step: bool) -> Obj:
+    def _implied(self, container: Obj, *, is_step: bool) -> Obj:
         if is_step and self._is_initialised:
             return self._terminated(0, "Completed")
         if self._phase in ("Running", "Terminating"):
@@ -147,7 +155,7 @@ class PodStatus:
             failed = self._phase == "Failed"  # programs judge by the code, and an eviction or a loss has none
             return self._terminated(self.status.get("exitCode") or 137 * failed, "Error" if failed else "Completed")
         usual = "PodInitializing" if self._inits else "ContainerCreating"
-        has_its_turn = is_init or self._is_initialised or not self.status.get("containers")
+        has_its_turn = container["name"] in self._incomplete[:1] or self._is_initialised or not self.status.get("containers")
         return {"waiting": {"reason": _WAITING.get(self._reason, usual) if has_its_turn else usual, "message": self._words}}
 
     def _terminated(self, code: int, reason: str) -> Obj:

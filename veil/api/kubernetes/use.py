@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from veil.errors import NotFound
+from veil.rollout.pod_identity import metrics_name
 from veil.types import Obj, rfc3339
 from veil.wire.peers.use import InstanceUse
 
@@ -60,7 +61,7 @@ def _metrics(instance: Obj, use: InstanceUse, now_s: float) -> Obj:
     return {
         "kind": "PodMetrics",
         "apiVersion": f"{GROUP}/{VERSION}",
-        "metadata": {"name": metadata["name"], "namespace": metadata["namespace"], "creationTimestamp": now, **labels},
+        "metadata": {"name": metrics_name(instance), "namespace": metadata["namespace"], "creationTimestamp": now, **labels},
         "timestamp": now,
         "window": WINDOW,
         "containers": [

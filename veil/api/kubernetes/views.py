@@ -27,6 +27,7 @@ from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
+from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.rollout.work import ALL_SUCCEEDED
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
@@ -48,6 +49,9 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         shown = pod(obj, of, revision)
         if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
             shown = bare_pods.running(of, shown)
+        elif of is None and is_of_once(obj):  # a resumed watch reports the deletion; the containers' kinds went with the template
+            shown["metadata"] |= {"name": obj["spec"]["workload"], "uid": obj["metadata"]["annotations"][SINGLE_POD]}
+            shown["status"].pop("containerStatuses", None)
         return with_defaults(shown)
     if kind is BARE_POD and (record := ended(obj)) is not None and desired_of(obj).is_over:
         phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"

@@ -29,6 +29,7 @@ from veil.client.kinds import PODS
 from veil.client.requests import APPLY
 from veil.errors import InvalidInput
 from veil.manifest.kubernetes.bare_pods import workload_name
+from veil.manifest.kubernetes.once import is_once
 from veil.objects.metadata.finalizers import is_waiting
 from veil.types import Obj
 
@@ -130,7 +131,11 @@ class ObjectRoutes:
             last = await self._delete_one(target, options, asked)
             if target.kind.restarts:
                 return reply(last)
-            is_expected = target.kind == BARE_POD or (target.kind.anchored and is_waiting(last))  # typed clients read a Pod
+            if is_once(last) and (instance := self._verbs.instance_of(target)) and target.kind == BARE_POD:
+                target, last = replace(target, kind=POD), instance
+            is_expected = target.kind in (POD, BARE_POD) or (
+                target.kind.anchored and is_waiting(last)
+            )  # typed clients read a Pod
             if is_expected and self._caller.may(action_on(target, "get")):
                 return reply(served(self._caller, target.kind, last, self._sources.store))
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
@@ -146,15 +151,14 @@ class ObjectRoutes:
         if target.kind == POD:
             target = self._verbs.bare_pod(replace(target, name=workload_name(target.name))) or target
         preconditions = asked.get("preconditions") or {}
+        if isinstance(grace_s := asked.get("gracePeriodSeconds"), int) and grace_s >= 0:
+            options = replace(options, grace_s=grace_s)
         if not target.kind.restarts:
             return await self._verbs.delete(self._caller, target, options, preconditions)
         live = self._verbs.deletable(self._caller, target, preconditions)
         last = served(self._caller, target.kind, live, self._sources.store)
         if not options.dry_run:
-            grace_s = asked.get("gracePeriodSeconds")
-            await self._backend.restarts.replace(
-                live, grace_s=grace_s if isinstance(grace_s, int) and grace_s >= 0 else None, user=self._caller.person
-            )
+            await self._backend.restarts.replace(live, grace_s=options.grace_s, user=self._caller.person)
         return last
 
     def _written(self, request: web.Request, kind: Kind, written: Written) -> web.Response:

@@ -1,5 +1,7 @@
 """These routes show what is computed on request and not stored: use, rounds, policy drafts, the timelock's queue."""
 
+from dataclasses import replace
+
 from aiohttp import web
 
 from veil.api import drafts, rounds, timelock_queue
@@ -10,6 +12,7 @@ from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in
 from veil.api.targets import RequestTarget
+from veil.rollout.pod_identity import metrics_name
 
 
 class ReportRoutes:
@@ -55,5 +58,7 @@ class ReportRoutes:
         assert self._sources.use is not None
         name = request.match_info.get("name", "")
         target = RequestTarget(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
+        if name and (found := self._verbs.instance_of(target)) is not None and metrics_name(found) == name:
+            target = replace(target, name=found["metadata"]["name"])
         instances = self._verbs.select(self._backend.of(request).caller, target, request.query)
         return reply(await use.pod_metrics(self._sources.use, instances, name=name, now_s=self._sources.clock.now_s()))

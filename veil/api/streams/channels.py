@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Set
 from typing import Protocol
 
+import msgspec
 from aiohttp import WSMsgType, web
 
 from veil.api.status import Rejected
@@ -21,6 +22,9 @@ from veil.wire.peers.execs import EXEC_CHUNK_MAX_BYTES
 log = logging.getLogger(__name__)
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
+FIRST_PROTOCOL = "channel.k8s.io"
+"""Its channel for errors has only the message of a failure, and nothing after a success."""
+
 STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 """CLOSE (v5) names another channel whose input has ended."""
 
@@ -59,7 +63,7 @@ async def open_channels(request: web.Request) -> StreamChannels:
         return streams
     if request.headers.get("Upgrade", "").lower() != "websocket":
         raise Rejected(400, "BadRequest", "a command needs a WebSocket or SPDY/3.1", hint="use `veil exec` or `kubectl exec`")
-    socket = PatientSocket(protocols=PROTOCOLS, max_msg_size=MESSAGE_MAX_BYTES)
+    socket = PatientSocket(protocols=(*PROTOCOLS, FIRST_PROTOCOL), max_msg_size=MESSAGE_MAX_BYTES)
     await socket.prepare(request)
     return _Messages(socket)
 
@@ -78,6 +82,8 @@ class _Messages:
                 yield data[0], data[1:]
 
     async def send(self, channel: int, data: bytes) -> None:
+        if channel == ERROR and self.response.ws_protocol == FIRST_PROTOCOL:
+            data = msgspec.json.decode(data).get("message", "").encode()
         try:
             await self.response.send_bytes(bytes([channel]) + data)
         except ConnectionError:

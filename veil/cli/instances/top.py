@@ -86,10 +86,13 @@ def _without_figures(client: "BlockingClient", where: str, selector: str, found:
     """Returns the names of the instances that run and are not among those ``found``."""
     from veil.client.kinds import INSTANCES
     from veil.manifest.kubernetes.task_pools import is_pool
+    from veil.rollout.pod_identity import metrics_name
 
     measured = {(one["namespace"], one["name"]) for one in found}
     listed = [one for one in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(one)]
-    running = [one["metadata"] for one in listed if (one.get("status") or {}).get("phase") == "Running"]
+    running = [
+        one["metadata"] | {"name": metrics_name(one)} for one in listed if (one.get("status") or {}).get("phase") == "Running"
+    ]
     return sorted(one["name"] for one in running if (one["namespace"], one["name"]) not in measured)
 
 

@@ -1,6 +1,7 @@
 """Lists the fields of Kubernetes that Veil does not honour, with what it does instead. A key is a message and a field.
 
 A field that is missing here is honoured. tests/unit/manifest/fates/test_walk.py sets every field, and fails where that is untrue.
+A Pod with ``once`` honours some more (:mod:`veil.manifest.kubernetes.once`).
 """
 
 from collections.abc import Callable, Mapping

@@ -128,7 +128,7 @@ def pod_of(workload: Obj) -> Obj:
 def running(workload: Obj, pod: Obj) -> Obj:
     """Returns the ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
     written = pod_of(workload)
-    names = ("name", "uid", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
+    names = ("name", "uid", "annotations", "ownerReferences", "finalizers", "deletionTimestamp", "deletionGracePeriodSeconds")
     own = {name: written["metadata"][name] for name in names if name in written["metadata"]}
     given = {name: value for name, value in pod["metadata"]["labels"].items() if name.startswith("veil.dev/")}
     own["labels"] = (written["metadata"].get("labels") or {}) | _labels_in(workload["spec"]["template"]) | given

@@ -24,6 +24,7 @@ from veil.manifest.kubernetes import (
     task_pools,
     volume_claims,
 )
+from veil.manifest.kubernetes.once import is_once, once_field
 from veil.manifest.kubernetes.pods import is_as_it_is
 from veil.manifest.network import http_routes, ingresses
 from veil.manifest.network.network_policies import types_of
@@ -82,7 +83,8 @@ def asked_in_vain(obj: Obj) -> Iterator[Unhonoured]:
     form = next((form for form in FORMS if form.stored == obj["kind"] and form.holds(obj)), None)
     if form is None or not form.message:
         return in_metadata(obj["metadata"], obj["kind"])
-    return unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
+    found = unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
+    return (one for one in found if not (is_once(obj) and once_field(one.path)))
 
 
 def fate_of(located: Located, path: Path) -> Fate | None:

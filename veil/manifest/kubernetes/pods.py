@@ -11,6 +11,7 @@ import msgspec
 from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import stand_ins
 from veil.manifest.kubernetes.dataset_volumes import CSI_SCHEMA, from_csi, named_plainly, shown_volume
+from veil.manifest.kubernetes.once import once_field
 from veil.manifest.kubernetes.pod_placement import PLACING, apart_of, placement_of, shown
 from veil.manifest.kubernetes.spreading import CONSTRAINTS, KEYS, OwnPods
 from veil.manifest.schemas import Schema
@@ -111,7 +112,8 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
     if not isinstance(template.get("spec"), dict):
         return {}, new
     pod = dict(template["spec"])
-    kept.pod = taken(pod, (*IGNORED["pod"], _STORED_ALONE, *(name for name, value in pod.items() if is_as_it_is(name, value))))
+    ignored = {part: tuple(one for one in IGNORED[part] if not (pod.get("once") and once_field((one,)))) for part in IGNORED}
+    kept.pod = taken(pod, (*ignored["pod"], _STORED_ALONE, *(name for name, value in pod.items() if is_as_it_is(name, value))))
     own = own._replace(labels=metadata.get("labels") or {})
     placement, unheard = placement_of(pod, own)
     kept.pod |= unheard
@@ -120,16 +122,19 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
     for kind in ("containers", "initContainers"):
         if isinstance(pod.get(kind), list):
             is_first = kind == "initContainers"
-            pod[kind] = [_container(item, kept, is_first=is_first) if isinstance(item, dict) else item for item in pod[kind]]
+            pod[kind] = [
+                _container(item, kept, ignored["container"], is_first=is_first) if isinstance(item, dict) else item
+                for item in pod[kind]
+            ]
     if isinstance(pod.get("volumes"), list):
         kept.datasets = dict.fromkeys(named_plainly(pod["volumes"]), True)
         pod["volumes"] = [from_csi(volume) for volume in pod["volumes"]]
     return placement, new | pod
 
 
-def _container(container: Obj, kept: IgnoredFields, *, is_first: bool) -> Obj:
+def _container(container: Obj, kept: IgnoredFields, ignored: tuple[str, ...], *, is_first: bool) -> Obj:
     new = dict(container)
-    ignored_here = taken(new, tuple(IGNORED["container"]))
+    ignored_here = taken(new, ignored)
     if is_first and not is_sidecar(container):
         ignored_here |= taken(new, ("resources", "ports"))
     if isinstance(context := new.get(_CONTEXT), dict):
@@ -205,7 +210,7 @@ def template_schema(workload: Schema) -> Schema:
         del template[name]
     for kind in ("containers", "initContainers"):
         items = template[kind]["items"]
-        known = {**items["properties"], **nothing(IGNORED["container"])}
+        known = nothing(IGNORED["container"]) | items["properties"]
         context = known["securityContext"]
         known["securityContext"] = {**context, "properties": {**context["properties"], _READ_ONLY: known.pop(_READ_ONLY)}}
         template[kind] = {**template[kind], "items": {**items, "properties": known}}

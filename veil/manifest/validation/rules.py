@@ -3,15 +3,21 @@
 import json
 import re
 from collections.abc import Iterator
+from functools import reduce
 from ipaddress import IPv4Address, IPv4Network
+from operator import getitem
+from pathlib import PurePosixPath
 from typing import Any
 
 from veil.errors import LimitExceeded
 from veil.manifest import autoscalers, own_names
+from veil.manifest.datasets import datasets_of
 from veil.manifest.ending import ends
 from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
+from veil.manifest.fates.fields import FATES
 from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs, task_pools
+from veil.manifest.kubernetes.once import needing_isolation, once_field, once_fields
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import exposure, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions
@@ -85,6 +91,7 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         yield from contradictions(spec, is_single=is_bare(spec))
         yield from _everywhere(spec)
         yield from _bare(spec)
+        yield from _once(spec, ("spec", "template"))
         yield from task_pools.broken(obj)
         yield from _data(spec)
         yield from _runtime_class(spec)
@@ -130,6 +137,25 @@ def _bare(spec: dict[str, Any]) -> Iterator[Broken]:
     for name in ("everyNode", "ordered"):
         if spec.get(name):
             yield ("spec", name), "is for several replicas: remove it, or the template's identity Name"
+
+
+def _once(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
+    template = spec["template"]
+    if not template.get("once"):
+        yield from (((*path, *one), f"is not supported: {FATES[once_field(one)].why}") for one in once_fields(template))
+        return
+    if not is_bare(spec) or spec.get("parallelism") != 1:
+        yield (*path, "once"), "is for a single Pod: remove it, or write the kind Pod"
+    for name in sorted(template.keys() & {"backoffLimit", "podFailurePolicy", "fencing"}):
+        yield (*path, name), "once decides that: remove one of them"
+    for one in needing_isolation(template):
+        if template.get("hostNetwork") or template.get("hostIPC") or template.get("network") != "bridge" or datasets_of(template):
+            yield (*path, *one), "needs the network bridge, and neither hostIPC nor a dataset: remove it"
+        elif one[-1] == "host":
+            try:
+                IPv4Address(reduce(getitem, one, template))
+            except ValueError:
+                yield (*path, *one), "must be an IPv4 address"
 
 
 def _data(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -291,10 +317,8 @@ def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[
     for index, volume in enumerate(volumes):
         if sum(kind in volume for kind in VOLUME_KINDS) != 1:
             yield (*path, "volumes", index), f"needs exactly one of {', '.join(VOLUME_KINDS)}"
-        if len(volume.get("secret", {"files": {}}).keys() & {"files", "secretName"}) != 1:
-            yield (*path, "volumes", index, "secret"), "needs exactly one of files, secretName"
-        if "files" in volume.get("secret", {}) and not sealed:
-            yield (*path, "volumes", index, "secret"), "would be published with the template: set spec.confidential"
+        if "secret" in volume:
+            yield from _secret(volume["secret"], (*path, "volumes", index, "secret"), sealed=sealed)
         if ".." in volume.get("hostPath", {}).get("path", "").split("/"):
             yield (*path, "volumes", index, "hostPath", "path"), 'must not have ".." in it'
     yield from _logins(template.get("imagePullSecrets", []), volumes, (*path, "imagePullSecrets"), sealed=sealed)
@@ -302,6 +326,22 @@ def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, [])):
             yield from _mounts(container.get("volumeMounts", []), known, (*path, kind, index, "volumeMounts"))
+
+
+def _secret(secret: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
+    is_inline, texts, binary = "files" in secret or "binary" in secret, secret.get("files", {}), secret.get("binary", {})
+    if is_inline == ("secretName" in secret):
+        yield path, "needs exactly one of files, secretName"
+    if is_inline and not sealed:
+        yield path, "would be published with the template: set spec.confidential"
+    names = {*texts, *binary}
+    for name in sorted(names):
+        if "//" in name or "\0" in name:
+            yield path, f"{shown(name)} is not a valid path"
+        elif (name in texts and name in binary) or not names.isdisjoint(map(str, PurePosixPath(name).parents)):
+            yield path, f"{shown(name)} is at or below the path of another file"
+    for name in sorted(secret.get("modes", {}).keys() - names):
+        yield (*path, "modes", name), "is not in files or binary"
 
 
 def _users(template: dict[str, Any], path: Path) -> Iterator[Broken]:

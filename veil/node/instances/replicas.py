@@ -28,6 +28,7 @@ from veil.store.projection import Projection
 from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
+from veil.wire.steering import Steering
 
 Coordinates = Callable[[ObjectId], bool]
 """True if this node coordinates an object's shard right now."""
@@ -138,6 +139,7 @@ def desired_instances(
         claims = find_claims(binding, template, projection, node)
         key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
+        once = bool(template.get("once"))
         desired[key] = DesiredInstance(
             key=key,
             namespace=binding.namespace,
@@ -149,13 +151,21 @@ def desired_instances(
             public=bool(envelope and envelope.body and not envelope.template),
             own=owns(binding.object_id),
             reserved=binding.state == "reserved",
-            starts=permit(key) == "start" and (envelope is not None or not has_data({"template": template})),
+            starts=permit(key) == "start"
+            and (envelope is not None or not has_data({"template": template}))
+            and (caught_up or not once),
             claims=claims.directories,
             has_claims=claims.are_here and not claims.are_ending and key not in waiting,
             keeps_claims=claims.are_here and claims.are_ending,
             runs=permit(key) != "end" and not (caught_up and claims.are_gone),
+            stop_s=_stop_s(envelope.steering) if once and envelope else None,
         )
     return desired
+
+
+def _stop_s(steering: Steering) -> int | None:
+    """A Pod whose end is recorded may have a successor already, so it gets no time."""
+    return 0 if steering.ended else steering.grace
 
 
 def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> bool:

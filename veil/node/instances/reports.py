@@ -15,17 +15,19 @@ from msgspec.structs import replace
 
 from veil.identity import parse_peer_id, peer_id_text
 from veil.manifest.ending import WorkOutcome
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import is_task
+from veil.node.instances import once
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.replicas import instances_of, object_of, placed_instances
 from veil.objects.metadata.notes import following
-from veil.placement.reasons import NODE_LOST
+from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
 from veil.rollout.names import instance_name
-from veil.rollout.pod_identity import changed, heard
+from veil.rollout.pod_identity import SINGLE_POD, changed, heard, is_of_once
 from veil.rollout.state import TERMINATING
 from veil.rollout.status import withheld_status, workload_status
 from veil.rollout.surplus import surplus_of
@@ -67,12 +69,17 @@ class InstanceReports:
         clock: Clock,
         *,
         shows: Callable[[ObjectId], bool] = lambda of: True,
+        is_home: Callable[[ObjectId], bool] = lambda of: True,
         settings: PlacementSettings = LAN,
     ) -> None:
         self._store = store
         self._projection = projection
         self._clock = clock
         self._shows = shows
+        self._is_home = is_home
+        self.incomplete: set[ReplicaKey] = set()
+        """The Pods with ``once`` whose newest status waits for the report of their containers: clients get both together."""
+        self.on_incomplete: Callable[[], None] = lambda: None
         self._lease_s = settings.lease_s
         self._silent_s = SILENT_RENEWALS * settings.renew_s
         self._heard_s: dict[tuple[str, str], float] = {}
@@ -112,7 +119,11 @@ class InstanceReports:
         elif self._said.get(wanted, {}).get((generation, replica)) == (status, bound):
             self._heard_s[_key(live)] = self._clock.monotonic_s()
             return
-        if live is not None:
+        if live is not None and self._once_pod(live) is not None:
+            self._report_once(live, key, status, bound)
+        elif live is not None and is_of_once(live) and observed_of(live).has_ended and self._is_home(wanted):
+            return  # its Pod is gone, and watches have yet to hear how it ended
+        elif live is not None:
             self._heard_s[_key(live)] = self._clock.monotonic_s()
             self._show(live, wanted, status, bound)
         else:
@@ -121,6 +132,63 @@ class InstanceReports:
                 if len(self._early) > EARLY_MAX:
                     del self._early[next(iter(self._early))]
             self.on_unshown(key, status)
+
+    def _once_pod(self, instance: Obj) -> Obj | None:
+        """Returns the Pod with ``once`` whose present Instance this is, on its home nodes (:mod:`veil.node.instances.once`)."""
+        if not is_of_once(instance) or not self._is_home(object_of(instance)):
+            return None
+        pod = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
+        return pod if pod and is_once(pod) and desired_of(pod).generation == instance["spec"]["generation"] else None
+
+    def _report_once(self, live: Obj, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None) -> None:
+        shown, of, now_s = live.get("status") or {}, key.object_id, self._clock.monotonic_s()
+        if observed_of(live).has_ended:
+            return
+        if bound is None and "peer" in shown:
+            if status.phase == "Succeeded":
+                self._show_on_node(live, status)
+            elif status.reason != LISTENING and now_s - self._heard_s.get(_key(live), now_s) > self._silent_s:
+                self._show_on_node(live, once.doubted(shown, self._clock.now_s()))
+        else:
+            self._heard_s[_key(live)] = now_s
+            if bound is not None and not status.waits:
+                if "peer" not in shown:
+                    self._show(live, of, InstanceStatus(phase="Pending", reason=STARTING), bound)
+                self._note(of, key[1:], (status, bound))
+                self.incomplete.add(key)
+                self.on_incomplete()
+            elif not once.has_begun(shown):  # a node that has restarted says Pending at first
+                self._show(live, of, status, bound)
+
+    def complete(self, key: ReplicaKey, asked: InstanceStatus, containers: Iterable[ContainerReport]) -> None:
+        """Shows an incomplete status with the containers that its node reported after it, unless a newer one has come."""
+        status, bound = self._said.get(key.object_id, {}).get(key[1:], (None, None))
+        if status == asked and (live := self._find(*key)) is not None:
+            self._show(live, key.object_id, asked, bound, list(map(container_status, containers)))
+
+    def _release_once(self, live: Obj) -> None:
+        """Its node has given it up. Only a Pod that never began gets another one."""
+        shown, now_s = live.get("status") or {}, self._clock.now_s()
+        if once.has_begun(shown):
+            self._show_on_node(live, once.failed(shown, EVICTED, "its node has ended it", now_s))
+        else:
+            self._show(live, object_of(live), InstanceStatus(phase="Pending", reason=PLACING, observed_s=int(now_s)), None)
+
+    def _show_on_node(self, live: Obj, status: InstanceStatus) -> None:
+        """Shows a status that the Pod's node has not sent. The Pod stays on that node."""
+        before = live["status"]
+        shown = before | plain_status(status, before) | {"containers": still_true(before.get("containers", []), status)}
+        _, ready = instance_conditions(status, "", before["conditions"], self._clock.now_s())
+        shown["conditions"] = [ready if one["type"] == "Ready" else one for one in before["conditions"]]
+        with self._store.batch(hurried=False):
+            self.events.changed(self._store.put(live | {"status": shown}), before, shown)
+        self._note(object_of(live), (live["spec"]["generation"], live["spec"]["replica"]), (status, None))
+
+    def _lose_once(self, live: Obj, pod: Obj, silent_s: float) -> None:
+        shown = live.get("status") or {}
+        is_running = "peer" in shown and not observed_of(live).has_ended
+        if is_running and silent_s > once.patience_s(pod, self._lease_s, is_doubted=shown["reason"] == NODE_LOST):
+            self._show_on_node(live, once.failed(shown, NODE_LOST, once.SILENT, self._clock.now_s()))
 
     def _has_arrived(self, of: ObjectId) -> bool:
         found = self._workload(of)
@@ -137,19 +205,23 @@ class InstanceReports:
                 if self._shows(key.object_id) and self._is_asked_for(key.object_id, key._asdict()):
                     self.report(*key, status, None)
 
-    def _show(self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None) -> None:
+    def _show(
+        self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None, containers: list[Obj] | None = None
+    ) -> None:
         before, spec = live.get("status", {}), live["spec"]
         known = live["metadata"].get("annotations") or {}
         if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
             live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
         in_full = self._in_full(_replica(of, (spec["generation"], spec["replica"])), status)
         with self._store.batch(hurried=False):
-            shown = self._store.put({**live, "status": self._status(in_full, bound, before)})
+            reported = {"containers": containers} if containers else {}
+            shown = self._store.put({**live, "status": self._status(in_full, bound, before) | reported})
             self.events.changed(shown, before, shown["status"])
         self._note(of, (spec["generation"], spec["replica"]), (status, bound))
 
     def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
         """ObjectNotes what was said of a replica; None forgets it."""
+        self.incomplete.discard(_replica(of, one))
         replicas = self._said.setdefault(of, {})
         before = replicas.pop(one, None)
         if said is not None:
@@ -220,7 +292,7 @@ class InstanceReports:
         before, self._words[key] = self._words.get(key), (reason, words)
         status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
         live = self._find(*key)
-        if live is None or status is None or status.reason != reason or before == (reason, words):
+        if live is None or status is None or status.reason != reason or before == (reason, words) or key in self.incomplete:
             return
         if words != live.get("status", {}).get("message"):
             self._show(live, key.object_id, status, bound)
@@ -258,8 +330,10 @@ class InstanceReports:
         self._words.pop(ReplicaKey(wanted, generation, replica), None)
         self._note(wanted, (generation, replica), None)
         live = self._find(wanted, generation, replica)
-        if live is not None:
+        if live is not None and (self._once_pod(live) is None or "deletionTimestamp" in live["metadata"]):
             self._store.delete("Instance", *_key(live))
+        elif live is not None and not observed_of(live).has_ended:
+            self._release_once(live)
 
     def drop_unheard(self, coordinates: Callable[[ObjectId], bool], hears: Callable[[ObjectId], bool]) -> None:
         """Drops replicas of other coordinators that no node asks for or reports, and shows none as running that
@@ -272,6 +346,9 @@ class InstanceReports:
             of, key = object_of(obj), _key(obj)
             known[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
             unshown.discard((of, one := (obj["spec"]["generation"], obj["spec"]["replica"])))
+            if (pod := self._once_pod(obj)) is not None:
+                self._lose_once(obj, pod, now_s - known[key])
+                continue
             if coordinates(of):
                 continue
             silent_s = now_s - known[key]
@@ -359,6 +436,8 @@ class InstanceReports:
         for key in sorted(self._due):
             if (workload := self._store.find("Workload", *key)) is None:
                 self._computed.pop(key, None)
+                for left in [one for one in instances_of(self._store, object_id(*key)) if is_of_once(one) and not is_task(one)]:
+                    self.gone(object_id(*key), left["spec"]["generation"], left["spec"]["replica"])
             if workload is None or is_task(workload) or self._refresh(workload):
                 self._due.discard(key)
 
@@ -379,8 +458,11 @@ class InstanceReports:
     def _relabel(self, pod: Obj) -> None:
         """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
         for obj in instances_of(self._store, object_id(*_key(pod))):
-            labels = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]["labels"]
-            if (marked := following({**obj, "metadata": {**obj["metadata"], "labels": labels}}, pod)) != obj:
+            new = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]
+            metadata = obj["metadata"] | {"labels": new["labels"]}
+            if is_once(pod) and SINGLE_POD not in metadata.get("annotations", ()):  # it was made before the template was read
+                metadata["annotations"] = metadata.get("annotations", {}) | new["annotations"]
+            if (marked := following(obj | {"metadata": metadata}, pod)) != obj:
                 self._store.put(marked)
 
     def _write_status(self, workload: Obj, status: Obj) -> Obj:

@@ -6,7 +6,7 @@ The journal has a task before the agent does, and has its end before the agent f
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from msgspec import structs
@@ -70,6 +70,9 @@ class _Present:
     status: InstanceStatus | None = None
     has_ended: bool = False
     """True once its programs have ended, so that its room is free."""
+    is_confirmed: bool = False
+    """True once its home node has asked this process for it. A Pod with ``once`` may have failed while the node was away."""
+    stop_s: int | None = None
 
 
 class Slots:
@@ -154,6 +157,13 @@ class Slots:
             self._enter(key, slot, task)
         self._settle_soon()
         return "accepted"
+
+    def confirm(self, tasks: Mapping[ReplicaKey, int | None]) -> None:
+        """Notes the tasks that their home node still expects, each with its grace period if it is deleted."""
+        for key, stop_s in tasks.items():
+            if (present := self._present.get(key)) is not None and (present.is_confirmed, present.stop_s) != (True, stop_s):
+                present.is_confirmed, present.stop_s = True, stop_s
+                self._settle_soon()
 
     def _has_room(self, slot: DesiredInstance, task: SlotTask) -> bool:
         """A sandbox takes memory for each container. A task that fits without that runs alone, rather than never."""
@@ -271,7 +281,11 @@ class Slots:
                 self._end(key, invalid_template(self.node.clock.now_s()))
                 return None
             self._enter(key, slot, task)
-        return self._present[key].task.within(slot)
+        present = self._present[key]
+        desired = present.task.within(slot)
+        if not desired.spec.get("once"):
+            return desired
+        return replace(desired, starts=desired.starts and present.is_confirmed, stop_s=present.stop_s)
 
     def _record_ends(self) -> None:
         """On a full disk the agent keeps a finished task, and with it the knowledge that it has run."""

@@ -14,11 +14,11 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.node.records.batch import look_at
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
 from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
-from veil.objects.metadata.owners import dependents_in, has_pods, is_gone, living, row_of
+from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, living, row_of
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Obj
+from veil.types import Obj, SystemClock
 
 Dependents = Callable[[str], dict[str, list[Obj]] | None]
 
@@ -45,7 +45,8 @@ class GarbageCollector:
             return
         steering = envelope.steering
         if steering.deleted_at and not (steering.held or steering.cascade):
-            await self._writer.delete(obj)
+            if not awaits_node(obj, steering, self._store, SystemClock().now_s()):
+                await self._writer.delete(obj)
         elif steering.cascade and self._is_through(obj, steering.cascade, dependents):
             notes = notes_of(obj)
             await self._writer.annotate(

@@ -31,6 +31,7 @@ class Duty(StrEnum):
     DEMANDS = "demand for the key epoch"
     COPIES = "copies of contents"
     IMAGES = "allowed images"
+    CONTAINERS = "containers"
     ENDINGS = "finished work"
     EVERYWHERE = "replicas on every node"
     DATA = "places of volume data"

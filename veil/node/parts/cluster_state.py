@@ -11,7 +11,7 @@ from veil.node.chain_follower import ChainFollower
 from veil.node.events.chain import ChainEvents
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import is_dev_chain
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import Circles, Duty
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
@@ -67,7 +67,10 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     )
     view = NodeView(projection, circles.key_epoch)
     viewpoint = Viewpoint(base.identity.peer_id, projection, view, circles)
-    reports = InstanceReports(store, projection, base.clock, shows=viewpoint.shows, settings=PRESETS[settings.preset])
+    reports = InstanceReports(
+        store, projection, base.clock, shows=viewpoint.shows, is_home=viewpoint.is_home, settings=PRESETS[settings.preset]
+    )
+    reports.on_incomplete = partial(circles.wake, Duty.CONTAINERS)
     events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
     chain.on_sent = events.sent
     contents = Contents(mesh, base.identity, projection)

@@ -55,7 +55,8 @@ class MeshContainers:
         due: dict[PeerId, dict[ReplicaKey, InstanceStatus]] = {}
         for key, (peer, status) in begun.items():
             before, again_s = self._asked.get(key, (None, now_s))
-            if (now_s >= again_s or not same(before, status)) and self._mesh.peer_id in self._access.homes(key.namespace_id):
+            is_due = now_s >= again_s or not same(before, status) or key in self._reports.incomplete
+            if is_due and self._mesh.peer_id in self._access.homes(key.namespace_id):
                 due.setdefault(peer, {})[key] = status
         await asyncio.gather(*(self._learn(peer, statuses) for peer, statuses in due.items()))
 
@@ -63,7 +64,10 @@ class MeshContainers:
         keys = list(statuses)[:REPLICAS_MAX]
         answers = dict(zip(keys, await self._ask(peer, keys), strict=False))
         for key in keys:
-            if containers := answers.get(key):
+            containers = answers.get(key)
+            if key in self._reports.incomplete:
+                self._reports.complete(key, statuses[key], containers or ())
+            elif containers:
                 self._reports.show_containers(key, peer, containers)
             self._asked[key] = statuses[key], self._clock.monotonic_s() + _pause_s(statuses[key], containers or ())
 

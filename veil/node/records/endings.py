@@ -9,10 +9,12 @@ It also deletes a trial that is left over, because the node that asked the quest
 from collections.abc import Awaitable, Callable
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.replicas import instances_of, object_of
 from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
+from veil.objects.metadata.finalizers import finalizers_of
 from veil.rollout.instance import desired_of
 from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
 from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
@@ -71,6 +73,8 @@ class Endings:
         return is_run and self._store.find("CronJob", metadata["namespace"], cronjob) is None
 
     async def _look(self, workload: Obj, instances: list[Obj]) -> None:
+        if is_once(workload) and "deletionTimestamp" in workload["metadata"] and not finalizers_of(workload):
+            return  # its end completes its deletion
         desired, record, now_s = desired_of(workload), ended(workload), int(self._clock.now_s())
         if record is None or not desired.is_over:
             if reason := result(workload, instances):

@@ -13,6 +13,7 @@ from veil.node.tasks.desk import TaskDesk
 from veil.node.tasks.scheduler import TaskHome, TaskScheduler
 from veil.node.tasks.sizing import PoolSizing
 from veil.node.tasks.writer import TaskWriter
+from veil.placement.settings import PRESETS
 from veil.store.envelopes import envelope_of
 from veil.types import PeerId
 from veil.wire.compatibility import TASK_POOLS
@@ -43,6 +44,7 @@ class TasksCapability(Capability):
             namespace_uid=self._namespace_uid,
             on_run=state.reports.note_task,
             wake=partial(node.circles.wake, _SCHEDULING),
+            lease_s=PRESETS[base.settings.preset].lease_s,
         )
         self._tasks = TaskScheduler(home)
         self._sizing = PoolSizing(self._tasks.queues, base.clock, acts=home.acts, apply=node.upkeep.claims.apply)

@@ -68,6 +68,8 @@ class TaskDesk:
             return encode(TasksAnswer(turn=turn, is_obeyed=False))
         self._forget({home.keys[ticket] for ticket in question.drop if ticket in home.keys})
         said = {one.ticket: self._admit(peer, one) for one in question.start}
+        stops, wanted = dict(question.stop), (*question.expected, *said)
+        self._slots.confirm({home.keys[ticket]: stops.get(ticket) for ticket in wanted if ticket in home.keys})
         home.waits_for_room = "later" in said.values()
         for key in (home.keys[ticket] for ticket in question.expected if ticket in home.keys):
             if self._slots.report(key) != home.told.get(key):  # containers change without a new status

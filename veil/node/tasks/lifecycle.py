@@ -2,10 +2,11 @@
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended
 from veil.manifest.job_policies import Says, on_disruption, rules_of
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.node.tasks.records import TaskRecords, task_of
-from veil.node.tasks.runs import failed, new_run
+from veil.node.tasks.runs import failed, new_run, ticket_of
 from veil.objects.metadata.finalizers import finalizers_of, of_programs
 from veil.objects.metadata.notes import following
 from veil.placement import reasons
@@ -62,8 +63,11 @@ class TaskLifecycle:
             return [], []
         runs, now_s, desired = self._records.instances(name), self._clock.now_s(), desired_of(task)
         seen = list(map(observed_of, runs))
+        is_deleted = is_once(task) and "deletionTimestamp" in task["metadata"]
+        if is_deleted and all(one.has_ended for one in seen) and not of_programs(finalizers_of(task)):
+            return [], [*runs, task]
         for run, one in zip(runs, seen, strict=True):
-            if not one.has_ended and DELETED in run["metadata"].get("annotations", ()):
+            if not one.has_ended and (DELETED in run["metadata"].get("annotations", ()) or (is_deleted and not ticket_of(run))):
                 return self._after_loss(run, reasons.DELETED, "a client has deleted the pod")
         if (step := plan(desired, seen)).create or step.remove:
             new = [_of_pod(new_run(task, replica, self._random, now_s), task) for _, replica in step.create]

@@ -13,11 +13,13 @@ from veil.errors import LimitExceeded, VeilError
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.mesh.ports import Handler
+from veil.node.instances.once import patience_s
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.records import TaskRecords, name_of, task_of
 from veil.node.tasks.runs import failed, leaf_of, order_of, reported, ticket_of, waiting
 from veil.placement.reasons import DELETED, NODE_LOST
 from veil.rollout.instance import observed_of
+from veil.rollout.pod_identity import is_of_once
 from veil.store.groups import Name
 from veil.types import Clock, Obj, PeerId
 from veil.wire.codec import decode, encode
@@ -66,7 +68,7 @@ class HostLinks:
     """Has at most one question under way to each host. ``ask`` sends TASKS; ``wake`` hears that a host answers again."""
 
     def __init__(
-        self, records: TaskRecords, lifecycle: TaskLifecycle, clock: Clock, ask: Handler, wake: Callable[[], None]
+        self, records: TaskRecords, lifecycle: TaskLifecycle, clock: Clock, ask: Handler, wake: Callable[[], None], lease_s: float
     ) -> None:
         self._records = records
         self._store = records.store
@@ -74,6 +76,7 @@ class HostLinks:
         self._clock = clock
         self._ask = ask
         self._wake = wake
+        self._lease_s = lease_s
         self._links: dict[PeerId, _Link] = {}
         self._shunned_s: dict[str, float] = {}
         self.questions = WorkQueue("hosts of tasks", self._exchange)
@@ -111,13 +114,22 @@ class HostLinks:
             is_reported = bool(run["status"]["observedAt"])
             (link.accepted if is_reported else link.unsure if is_restored else link.unsent)[ticket] = None
             self.questions.add(peer)
+        elif self._stop_s(run) is not None:
+            self.questions.add(peer)
         link.runs[ticket] = name_of(run)
+
+    def _stop_s(self, run: Obj) -> int | None:
+        """Returns the grace period of a deleted Pod with ``once``."""
+        task = self._records.find(task_of(run)) if is_of_once(run) else None
+        return task["metadata"].get("deletionGracePeriodSeconds") if task and "deletionTimestamp" in task["metadata"] else None
 
     async def _exchange(self, peer: PeerId) -> float | None:
         link = self._links[peer]
         orders = self._orders(link) if link.turn else ()
         drop, expected = (tuple(islice(tickets, TICKETS_MAX - ORDERS_MAX)) for tickets in (link.drop, link.accepted))
-        question = TasksQuestion(turn=link.turn, start=orders, drop=drop, expected=expected)
+        runs = {one: self._store.find("Instance", *link.runs[one]) for one in (*expected, *(order.ticket for order in orders))}
+        stop = tuple((one, stop_s) for one, run in runs.items() if run and (stop_s := self._stop_s(run)) is not None)
+        question = TasksQuestion(turn=link.turn, start=orders, drop=drop, expected=expected, stop=stop)
         first = [one.ticket for one in orders if one.ticket in link.unsent]
         link.move(first, link.unsure)
         try:
@@ -173,9 +185,16 @@ class HostLinks:
         for ticket in [*link.unsent, *(chain(link.unsure, link.accepted) if is_long else ())]:
             run = self._run(link, ticket)
             slot = self._store.find("Instance", run["metadata"]["namespace"], run["status"][POOL]["slot"])
-            if ticket in link.unsent or leaf_of(slot or {}) != leaf_of(run):
+            if ticket in link.unsent or (
+                leaf_of(slot or {}) != leaf_of(run) and self._is_fenced(run, now_s - link.silent_since_s)
+            ):
                 self._give_up(link, ticket, NODE_LOST, "its node has not reported for a whole lease, so its end is unknown")
         return AWAY_ASK_S if is_long and not (link.unsure or link.accepted) else ASK_S
+
+    def _is_fenced(self, run: Obj, silent_s: float) -> bool:
+        """Only a Pod with ``once`` waits for that."""
+        task = self._records.find(task_of(run)) if is_of_once(run) else None
+        return task is None or silent_s >= patience_s(task, self._lease_s)
 
     def _give_up(self, link: _Link, ticket: bytes, reason: str, message: str) -> None:
         run = self._run(link, ticket)

@@ -9,10 +9,12 @@ from veil.errors import LimitExceeded
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.references import Objects, gathered
 from veil.node.instances.containers import container_status, still_true
+from veil.node.instances.once import has_begun
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.objects.split import without_figures
 from veil.placement.reasons import PLACING
 from veil.rollout.instance import desired_of, new_instance
+from veil.rollout.pod_identity import is_of_once
 from veil.store.objects import ObjectStore
 from veil.types import Obj, Random, rfc3339
 from veil.wire.codec import encode
@@ -48,6 +50,8 @@ def assigned(run: Obj, slot: Obj, ticket: bytes, now_s: float) -> Obj:
 
 
 def reported(run: Obj, report: TaskReport, now_s: float) -> Obj:
+    if is_of_once(run) and has_begun(run["status"]) and report.status.waits:  # its node has restarted
+        return run
     containers = list(map(container_status, report.containers))
     return _with(run, _lasting(run), report.status, now_s, containers)
 

@@ -10,6 +10,7 @@ from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.links import HostLinks
 from veil.node.tasks.queues import TaskQueues
 from veil.node.tasks.records import TaskRecords, task_of
+from veil.placement.settings import LAN
 from veil.store.groups import Name
 from veil.store.journal.tasks import TaskObjects
 from veil.store.objects import ObjectStore, WatchEvent
@@ -35,6 +36,7 @@ class TaskHome:
     """Is told of each Instance that was written, and whether it is still there."""
     wake: Callable[[], None]
     """Has :meth:`TaskScheduler.sync` called soon."""
+    lease_s: float = LAN.lease_s
 
 
 class TaskScheduler:
@@ -44,7 +46,7 @@ class TaskScheduler:
         self.node = node
         self.records = TaskRecords(node.table, node.store, node.namespace_uid)
         self.lifecycle = TaskLifecycle(self.records, node.clock, node.random)
-        self.links = HostLinks(self.records, self.lifecycle, node.clock, node.ask, self._wake)
+        self.links = HostLinks(self.records, self.lifecycle, node.clock, node.ask, self._wake, node.lease_s)
         self.queues = TaskQueues(self.records, node.clock, node.random, self.links.is_usable)
         self._pods: dict[Name, int] = {}
         self._pods_by_namespace = Counter[str]()

@@ -5,6 +5,7 @@ import msgspec
 from veil.api.ports import ObjectWriter
 from veil.channel.remarks import remark
 from veil.errors import FieldError, Forbidden, ManifestInvalid
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import POOL, is_task
 from veil.manifest.schemas import API_VERSION
@@ -13,7 +14,7 @@ from veil.node.tasks.records import name_of
 from veil.node.tasks.runs import born
 from veil.node.tasks.scheduler import TaskScheduler
 from veil.objects.canonical import Admitted
-from veil.objects.metadata.finalizers import finalizers_of, of_programs
+from veil.objects.metadata.finalizers import deletion_grace_s, finalizers_of, of_programs
 from veil.objects.metadata.notes import ObjectNotes, notes_of, with_notes
 from veil.rollout.instance import desired_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
@@ -54,13 +55,15 @@ class TaskWriter:
     async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         return self._write(live, notes) if is_task(live) else await self._writer.annotate(live, notes, insists=insists)
 
-    async def defer(self, obj: Obj, cascade: str) -> Obj | None:
+    async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         if not is_task(obj):
-            return await self._writer.defer(obj, cascade)
-        if not of_programs(finalizers_of(obj)):
+            return await self._writer.defer(obj, cascade, grace_s)
+        if not of_programs(finalizers_of(obj)) and not is_once(obj):
             return None
         marks: Obj = {"deletionTimestamp": rfc3339(self._node.clock.now_s()), "deletionGracePeriodSeconds": 0}
-        if not is_bare(obj["spec"]) or desired_of(obj).is_over:
+        if is_once(obj):
+            marks = marks | obj["metadata"] | {"deletionGracePeriodSeconds": deletion_grace_s(obj, grace_s)}
+        if is_once(obj) or not is_bare(obj["spec"]) or desired_of(obj).is_over:
             marks["annotations"] = obj["metadata"]["annotations"] | {RUNS_ON: "true"}
         return self._write(obj | {"metadata": obj["metadata"] | marks}, None)
 

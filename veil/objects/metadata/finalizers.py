@@ -9,9 +9,10 @@ from collections.abc import Iterable
 
 from veil.gitops.finalizer import FINALIZER
 from veil.manifest.fates.metadata import FINALIZERS
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.withheld import WITHHELD
 from veil.types import Obj, rfc3339
-from veil.wire.steering import Steering
+from veil.wire.steering import DELETION_GRACE_MAX_S, Steering
 
 ORPHAN, FOREGROUND = CASCADES = ("orphan", "foregroundDeletion")
 """The acting home node removes these when it has released, or deleted, the object's dependents."""
@@ -39,8 +40,17 @@ def finalizers_of(obj: Obj) -> list[str]:
 
 
 def is_waiting(obj: Obj) -> bool:
-    """True if the object was deleted, and waits for a client or for its dependents."""
-    return bool(obj["metadata"].get("deletionTimestamp")) and not _BUILT_IN.issuperset(finalizers_of(obj))
+    """True if the object was deleted, and waits for a client, for its dependents or for its node."""
+    return bool(obj["metadata"].get("deletionTimestamp")) and (is_once(obj) or not _BUILT_IN.issuperset(finalizers_of(obj)))
+
+
+def deletion_grace_s(pod: Obj, asked_s: int | None) -> int:
+    """Returns how long the containers of a deleted Pod with ``once`` get. A further deletion can only shorten that."""
+    metadata, own_s = pod["metadata"], pod["spec"]["template"].get("terminationGracePeriodSeconds")
+    most_s = metadata.get("deletionGracePeriodSeconds", 0) if "deletionTimestamp" in metadata else DELETION_GRACE_MAX_S
+    if asked_s is None:
+        asked_s = own_s if isinstance(own_s, int) and "deletionTimestamp" not in metadata else most_s
+    return int(max(0, min(asked_s, most_s)))
 
 
 def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_ending: bool) -> Obj:
@@ -58,5 +68,5 @@ def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_endin
     }
     if steering.deleted_at:
         names = [name for name in names if name not in (*CASCADES, FINALIZER)] + [steering.cascade] * bool(steering.cascade)
-        rest |= {"deletionTimestamp": rfc3339(steering.deleted_at), "deletionGracePeriodSeconds": 0}
+        rest |= {"deletionTimestamp": rfc3339(steering.deleted_at), "deletionGracePeriodSeconds": steering.grace or 0}
     return rest | ({"finalizers": names} if names else {})

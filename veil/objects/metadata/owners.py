@@ -5,6 +5,7 @@ The chain decides, because the store may not show an object yet. Whatever this n
 
 from uuid import UUID
 
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.objects.claims.uses import instances_of
 from veil.objects.metadata.notes import Owner, notes_of, shown_digest
@@ -16,6 +17,10 @@ from veil.store.rows import ObjectRow
 from veil.types import Obj, namespace_of
 from veil.wire.objects import KINDS, Envelope, namespace_id, object_id
 from veil.wire.policy import names_channel
+from veil.wire.steering import Steering
+
+UNREPORTED_MAX_S = 90
+"""How long a deleted Pod with ``once`` stays beyond its grace period if no node reports it at all."""
 
 
 def row_of(obj: Obj, projection: Projection) -> ObjectRow | None:
@@ -58,3 +63,13 @@ def dependents_in(namespace: str, store: ObjectStore, projection: Projection) ->
 def has_pods(obj: Obj, store: ObjectStore) -> bool:
     """True for a Workload with an Instance whose programs may still run."""
     return obj["kind"] == "Workload" and not all(observed_of(one).has_ended for one in instances_of(obj, store))
+
+
+def awaits_node(obj: Obj, steering: Steering, store: ObjectStore, now_s: float) -> bool:
+    """True for a Pod with ``once`` whose containers may run. Until the chain says that it is deleted, a node may yet start it."""
+    if not is_once(obj) or steering.ended:
+        return False
+    if not (instances := instances_of(obj, store)):
+        return not steering.deleted_at or now_s < steering.deleted_at + (steering.grace or 0) + UNREPORTED_MAX_S
+    unfinished = (one.get("status") or {} for one in instances if not observed_of(one).has_ended)
+    return any("peer" in status or not steering.deleted_at for status in unfinished)

@@ -12,13 +12,14 @@ from msgspec.structs import replace
 
 from veil.channel.remarks import remark
 from veil.errors import Conflict, Forbidden, LimitExceeded, Unavailable, Untrusted
+from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.contents import Contents
-from veil.objects.metadata.finalizers import FOREGROUND, UNREAD, cascade_in, finalizers_of, of_programs
+from veil.objects.metadata.finalizers import FOREGROUND, UNREAD, cascade_in, deletion_grace_s, finalizers_of, of_programs
 from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest, uid_in
-from veil.objects.metadata.owners import dependents_in, has_pods, living
+from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, living
 from veil.objects.sealing import Homes, seal_to_homes
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -29,7 +30,7 @@ from veil.wire.objects import Body, Envelope
 from veil.wire.policy import least_version_in
 from veil.wire.steering import Steering
 
-_KEPT = ("notes", "held", "owned", "deleted_at", "cascade", "stopping")
+_KEPT = ("notes", "held", "owned", "deleted_at", "cascade", "stopping", "grace")
 _ASK_A_HOME = "ask one of the namespace's home nodes"
 
 
@@ -134,18 +135,21 @@ class Sharing:
         held = bool(of_programs(notes.finalizers))
         return NotedEnvelope(steered(envelope, notes=sha256(content), held=held, owned=bool(owners)), notes, content)
 
-    def marked(self, envelope: Envelope, obj: Obj, cascade: str) -> Envelope | None:
+    def marked(self, envelope: Envelope, obj: Obj, cascade: str, grace_s: int | None = None) -> Envelope | None:
         """Returns the envelope of an object whose deletion has to wait; None if the registry can delete it now."""
-        steering = envelope.steering
+        steering, now_s = envelope.steering, int(SystemClock().now_s())
+        is_held = steering.held or awaits_node(obj, steering, self._store, now_s)
+        if is_once(obj) and (grace_s is not None or not steering.deleted_at):
+            envelope = steered(envelope, grace=deletion_grace_s(obj, grace_s))
         if steering.deleted_at:
-            return envelope if steering.held or steering.cascade else None
+            return envelope if is_held or steering.cascade else None
         cascade = cascade or cascade_in(finalizers_of(obj))
         if cascade and not self._has_dependents(obj, with_pods=cascade == FOREGROUND):
             cascade = ""
-        if not (steering.held or cascade) or self._has_contents(envelope):
+        if not (is_held or cascade) or self._has_contents(envelope):
             return None
         stopping = envelope.kind == "Workload" and (cascade == FOREGROUND or (is_bare(obj["spec"]) and not steering.ended))
-        return steered(envelope, deleted_at=int(SystemClock().now_s()), cascade=cascade, stopping=stopping)
+        return steered(envelope, deleted_at=now_s, cascade=cascade, stopping=stopping and not is_once(obj))
 
     def _has_contents(self, envelope: Envelope) -> bool:
         """True for a Namespace whose deletion the registry refuses. It must not linger, to end when it is empty by chance."""

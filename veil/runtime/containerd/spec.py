@@ -96,7 +96,7 @@ def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgro
                 "devices": _devices(spec.devices),
                 **resources(0, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
             },
-            "sysctl": OPEN_TO_ALL_USERS if spec.network == "none" else {},
+            "sysctl": {**(OPEN_TO_ALL_USERS if spec.network == "none" else {}), **spec.sysctls},
             "seccomp": default_profile(),
             "maskedPaths": [*(f"/proc/{name}" for name in masked), "/sys/firmware", "/sys/devices/virtual/powercap"],
             "readonlyPaths": [f"/proc/{name}" for name in _READ_ONLY],

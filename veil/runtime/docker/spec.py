@@ -87,6 +87,8 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict
     if spec.network == BRIDGE:
         body["HostConfig"]["PortBindings"] = {_port(port): [{"HostPort": str(port.host_port)}] for port in spec.ports}
         body["ExposedPorts"] = {_port(port): {} for port in spec.ports}
+    if spec.sysctls:
+        body["HostConfig"]["Sysctls"] = dict(spec.sysctls)
     if spec.command:
         body["Entrypoint"] = list(spec.command)
     if spec.args:

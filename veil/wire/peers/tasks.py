@@ -10,6 +10,7 @@ from veil.wire.objects import BODY_MAX_BYTES
 from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
 from veil.wire.placement.rounds import Index, InstanceStatus
 from veil.wire.scalars import Bytes16, Bytes32, UInt
+from veil.wire.steering import DELETION_GRACE_MAX_S
 
 TASKS = "tasks/1"
 TASK_NEWS = "task-news/1"
@@ -30,6 +31,7 @@ GENERATIONS = range(10**8, 10**9)
 SLOT_LOST = "SlotLost"
 
 _Label = Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=LABEL)]
+_GraceSeconds = Annotated[int, Meta(ge=0, le=DELETION_GRACE_MAX_S)]
 _Tickets = Annotated[tuple[Bytes16, ...], Meta(max_length=TICKETS_MAX)]
 
 
@@ -66,6 +68,8 @@ class TasksQuestion(Message, frozen=True, tag="veil/tasks-question.1"):
     drop: _Tickets = ()
     expected: _Tickets = ()
     """The runs that the host has accepted, and that have not ended."""
+    stop: Annotated[tuple[tuple[Bytes16, _GraceSeconds], ...], Meta(max_length=TICKETS_MAX)] = ()
+    """The runs of deleted Pods with ``once``, each with its grace period. The host reports them to their ends."""
 
 
 class TasksAnswer(Message, frozen=True, tag="veil/tasks-answer.1"):

@@ -21,6 +21,8 @@ from veil.manifest.schemas import schema
 _IN_PLACE = "contents stand in its place before the agent is asked: tests/unit/manifest/test_references.py"
 _SECURITY = "tests/unit/agent/plan/test_security.py"
 _ALWAYS = "what it can ask for is always so"
+_ONCE = "tests/e2e/placement/test_once.py"
+_HOSTS = [f"{probe}Probe.{action}.host" for probe in ("startup", "readiness", "liveness") for action in ("httpGet", "tcpSocket")]
 ELSEWHERE = {
     "runtimeClassName": "another name of runtimeClass",
     "securityContext.supplementalGroups": _SECURITY,
@@ -45,6 +47,8 @@ ELSEWHERE = {
     "successPolicy.": "about all replicas together: tests/unit/rollout/test_work.py",
     "uplink.": "needs a network namespace: tests/integration/services/test_uplink.py",
     "taskPool.": "the agent gets no slot, only its tasks: tests/unit/node/tasks/",
+    **dict.fromkeys(("once", "hostname", "securityContext.sysctls.", "volumes.secret.binary", "volumes.secret.modes"), _ONCE),
+    **{f"{kind}.{name}": _ONCE for kind in ("containers", "initContainers") for name in ("terminationMessage", *_HOSTS)},
     "fencing": "decided before the agent is asked: tests/unit/placement/histories/test_fencing.py",
     "metadata.annotations": "for people: another one is another generation",
     **{

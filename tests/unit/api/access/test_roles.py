@@ -134,6 +134,19 @@ async def test_secret_files_in_a_template_are_for_those_who_read_secrets(api: As
     assert "okapi" in str(json.loads((await api.ask("GET", HELLO, user="bob"))[1])["spec"])
 
 
+async def test_binary_files_and_the_variables_of_a_pod_with_once_are_hidden_too(api: Asker, served: FakeNode) -> None:
+    await api.create(a_binding("ada", "view"), a_binding("bob", "edit"))
+    container = {"name": "main", "image": "app:1", "env": [{"name": "A", "value": "okapi"}]}
+    spec = {"once": True, "containers": [container], "volumes": [{"name": "key", "secret": {"binary": {"a": "okapi123"}}}]}
+    pod = {"metadata": {"name": "hello", "annotations": {LAST_APPLIED: json.dumps(spec)}}, "spec": spec}
+    assert await api.code("POST", "/api/v1/namespaces/default/pods", pod) == 201
+    revisions.keep(served.store, served.store.get("Workload", "default", "hello"))
+    for path in (kind.resource.path("default") for kind in KINDS if kind.stored in ("Workload", "Revision", "Instance")):
+        code, text = await api.ask("GET", path, user="ada")
+        assert (code, "okapi" in text) == (200, False), path
+    assert "okapi123" in (await api.ask("GET", HELLO, user="bob"))[1]
+
+
 def test_built_in_roles_treat_all_forms_of_a_kind_alike() -> None:
     for kind in (kind for kind in KINDS if kind.resource.namespaced):
         for verb in ("list", "create") if kind.anchored else ("list",):

@@ -34,6 +34,15 @@ async def test_a_client_that_answers_no_ping_keeps_its_command(
         assert heard.data == b"\x01ABC"
 
 
+async def test_the_first_protocol_gets_a_failure_in_plain_words(session: aiohttp.ClientSession) -> None:
+    async with (
+        asyncio.timeout(ENOUGH_S),
+        session.ws_connect(EXEC.replace("stdin=1&", ""), protocols=["channel.k8s.io"]) as socket,
+    ):
+        heard = [message.data async for message in socket]
+    assert (socket.protocol, heard[-1]) == ("channel.k8s.io", b"\x03command terminated with non-zero exit code: exit status 7")
+
+
 async def test_a_client_whose_machine_is_gone_loses_its_command(
     served: FakeNode, session: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:

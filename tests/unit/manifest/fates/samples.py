@@ -121,6 +121,7 @@ BESIDE: dict[str, Obj] = {
 """These fields need others beside them. None takes one away."""
 
 VALUES: dict[str, list[Any]] = {
+    "PodSecurityContext.sysctls": [[{"name": "kernel.shm_rmid_forced", "value": "1"}]],
     "ObjectMeta.labels": [{"app": "web", "b": "b"}],
     "ObjectMeta.finalizers": [["example.org/hold"]],
     "StatefulSetPersistentVolumeClaimRetentionPolicy.whenDeleted": ["Delete"],

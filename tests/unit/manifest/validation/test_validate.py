@@ -75,7 +75,7 @@ spec:
       - name: a
         image: 1.10
         comand: [a]
-        env: [{name: A, value: true}, {name: 1x}]
+        env: [{name: A, value: true}, {name: 1=}]
         resources: {requests: {cpu: 100mm, memory: 64MB, gpu: 1}}
       - image: x
 """
@@ -96,7 +96,7 @@ spec:
         f"bad.yaml:14: {at}.image: must be a string, not 1.10: put it in quotes",
         f"bad.yaml:15: {at}.comand: unknown field, did you mean command?",
         f"bad.yaml:16: {at}.env[0].value: must be a string, not true: put it in quotes",
-        f"bad.yaml:16: {at}.env[1].name: \"1x\" must be a variable name: letters, digits and '_', not beginning with a digit",
+        f"bad.yaml:16: {at}.env[1].name: \"1=\" must be a variable name: printable ASCII without '='",
         f"bad.yaml:17: {at}.resources.requests.gpu: unknown field, did you mean nvidia.com/gpu?",
         f'bad.yaml:17: {at}.resources.requests.cpu: "100mm" has the unknown suffix "mm": known are '
         "Ki, Mi, Gi, Ti, Pi, Ei, n, u, m, k, M, G, T, P, E",

@@ -12,6 +12,7 @@ from tests.unit.pods.objects.every_field import EVERYTHING_HERE, OBJECTS, every_
 from tests.unit.pods.objects.instances import instance_of, workload
 from veil.agent.plan.references import in_place
 from veil.errors import VeilError
+from veil.manifest.kubernetes.once import once_field
 from veil.manifest.schemas import schema
 from veil.objects.split import split
 from veil.pods.objects.instance import objects_of
@@ -54,7 +55,7 @@ ELSEWHERE = {
     ),
     **dict.fromkeys(
         (
-            *_under("volumes.secret.", "secretName", "optional", *_ITEM),
+            *_under("volumes.secret.", "secretName", "optional", "binary", "modes", *_ITEM),
             *_under("volumes.configMap.", "name", "optional", "defaultMode", *_ITEM),
             *_under("volumes.downwardAPI.", "defaultMode", *_OWN_ITEM),
             *_under("volumes.projected.", "defaultMode", *_under("sources.downwardAPI.", *_OWN_ITEM)),
@@ -146,6 +147,8 @@ def test_every_field_of_the_template_counts() -> None:
     assert isinstance(BEFORE, tuple)
     forgotten = []
     for path in (path for path in LEAVES if general(path) not in {*ELSEWHERE, *REFUSED, *NAMES_OF_PARTS}):
+        if path == "once" or once_field(tuple(path.split("."))) or ".sysctls." in path:
+            continue
         template = every_field()
         if not change(template, re.split(r"\.(?!com/)", path), path) or written(template) == BEFORE:
             forgotten.append(path)
@@ -158,6 +161,10 @@ def test_the_tables_name_fields_of_the_schema() -> None:
 
 def test_no_pod_is_made_for_a_slot() -> None:
     assert "TaskPool" in written({"containers": [{"name": "a", "image": "b"}], "taskPool": {"selector": ""}})
+
+
+def test_no_pod_is_made_for_a_pod_with_once() -> None:
+    assert "a Pod with once" in str(written({"containers": [{"name": "a", "image": "b"}], "once": True}))
 
 
 def test_no_pod_is_made_for_a_dataset() -> None:

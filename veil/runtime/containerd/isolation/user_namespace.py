@@ -88,7 +88,9 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
         "uidMappings": ids,
         "gidMappings": ids,
         "devices": [],
-        "sysctl": {key: f"0 {IDS - 1}" if key.endswith("ping_group_range") else value for key, value in linux["sysctl"].items()},
+        "sysctl": {
+            key: _mapped_groups(value) if key.endswith("ping_group_range") else value for key, value in linux["sysctl"].items()
+        },
     }
     return {
         **plain,
@@ -96,6 +98,11 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
         "linux": {**linux, **changed},
         "annotations": {_ANNOTATION: json.dumps({"home": str(home), "network": network, "sources": sources})},
     }
+
+
+def _mapped_groups(bounds: str) -> str:
+    """The kernel refuses a range that ends beyond the namespace's groups."""
+    return " ".join(str(min(int(word), IDS - 1)) if word.isdecimal() else word for word in bounds.split())
 
 
 def root_outside(spec: Mapping[str, Any]) -> int:
