@@ -9,6 +9,7 @@ from veil.access.users import ApiUser
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
+from veil.services.relay import Stream
 from veil.types import LogOptions, Obj
 
 
@@ -97,6 +98,14 @@ class LogSource(Protocol):
 
     def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields the log in pieces. Raises NotFound, Forbidden, Unavailable, at the latest before the first piece."""
+        ...
+
+
+class UplinkSource(Protocol):
+    """Attaches to uplinks (:mod:`veil.uplink`)."""
+
+    async def attach(self, instance: Obj) -> Stream:
+        """Returns the stream of the Instance's uplink, which replaces any other. Raises Forbidden, NotFound, Unavailable."""
         ...
 
 

@@ -11,9 +11,8 @@ from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource
-from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
+from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer, UplinkSource
 from veil.api.rounds import RoundSource
-from veil.api.streams.uplinks import UplinkSource
 from veil.api.timelock_queue import ScheduleSource
 from veil.signin.sign_ins import SignIns
 from veil.store.objects import ObjectStore

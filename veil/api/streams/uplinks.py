@@ -1,23 +1,17 @@
 """The API passes the bytes of an Instance's uplink (:mod:`veil.uplink`) through a WebSocket, and reads none of them."""
 
 import asyncio
-from typing import Protocol
 
 from aiohttp import WSMsgType, web
 
+from veil.api.ports import UplinkSource
 from veil.api.status import Rejected
 from veil.api.streams.forwards import MESSAGE_MAX_BYTES
 from veil.api.streams.websockets import PatientSocket
-from veil.services.relay import CHUNK_BYTES, Stream
+from veil.services.relay import CHUNK_BYTES
 from veil.types import Obj
 from veil.uplink.frames import PROTOCOL
 from veil.uplink.sockets import until_one_ends
-
-
-class UplinkSource(Protocol):
-    async def attach(self, instance: Obj) -> Stream:
-        """Returns the stream of the Instance's uplink, which replaces any other. Raises Forbidden, NotFound, Unavailable."""
-        ...
 
 
 async def respond(request: web.Request, source: UplinkSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
