@@ -1,8 +1,8 @@
 """Finds what both clusters have of one Pod."""
 
 import psutil
-from bench.virtual_node.clusters import ClusterPair
 
+from bench.virtual_node.clusters import ClusterPair
 from veil.client.kinds import EVENTS, PODS, Resource
 from veil.types import Obj
 from veil.virtual_node.kinds import remote_name

@@ -4,8 +4,8 @@ import os
 from dataclasses import dataclass
 
 import pytest
-from bench.virtual_node.clusters import STAY, SYSTEM, ClusterPair, a_pod
 
+from bench.virtual_node.clusters import STAY, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import throughout, until
 from tests.virtual_node.looks import processes_with
 from veil.client.kinds import WORKLOADS

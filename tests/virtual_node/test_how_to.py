@@ -4,11 +4,10 @@ import re
 import shlex
 from pathlib import Path
 
-from bench.virtual_node.clusters import CHART, SYSTEM, ClusterPair
-from bench.virtual_node.machines import DNS, HOME
-
 from bench.kubernetes import daemons
 from bench.kubernetes.image import CHECKOUT
+from bench.virtual_node.clusters import CHART, SYSTEM, ClusterPair
+from bench.virtual_node.machines import DNS, HOME
 from tests.storms.machine import VEIL
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 

@@ -6,8 +6,8 @@ import subprocess
 import urllib.request
 
 import pytest
-from bench.virtual_node.clusters import NODE, STAY, ClusterPair, a_pod
 
+from bench.virtual_node.clusters import NODE, STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, remote_of, with_main
 from veil.client.kinds import CORE_CLAIMS, PODS, WORKLOADS

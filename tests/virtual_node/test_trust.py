@@ -7,8 +7,8 @@ import urllib.request
 from contextlib import closing
 
 import pytest
-from bench.virtual_node.clusters import NODE, SYSTEM, ClusterPair, a_pod
 
+from bench.virtual_node.clusters import NODE, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, with_main
 from veil.client.kinds import CORE_NODES

@@ -17,7 +17,7 @@ from veil.client.service_account import pod_config
 from veil.errors import ConfigInvalid, VeilError
 from veil.log_format import Lines
 from veil.types import SystemClock
-from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT
 from veil.virtual_node.kubelet.callers import server_context
 from veil.virtual_node.kubelet.certificate import ServingCertificate
@@ -37,7 +37,7 @@ async def _serve(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteN
     """The Node comes first: if a machine has its name, none of that machine's Pods is touched."""
     service = await client.get(CORE_SERVICES, COMPONENT, settings.namespace)
     settings = replace(settings, link_host=service["spec"]["clusterIP"])
-    cluster, context = OwnCluster(client, settings.node_name, SystemClock()), await server_context(client)
+    cluster, context = OwnKubernetes(client, settings.node_name, SystemClock()), await server_context(client)
     node = NodeRegistration(settings, cluster, veil)
     await node.renew()
     pods, certificate = RemotePods(settings, cluster, veil), ServingCertificate(settings, cluster, context)

@@ -48,7 +48,7 @@ async def delete_object(client: ApiClient, resource: Resource, obj: Obj, *, grac
         await client.send(replace(call, body=msgspec.json.encode(options)))
 
 
-class OwnCluster:
+class OwnKubernetes:
     """Holds the client of the owner's API server, and the Pods that are bound to the Node, by uid."""
 
     def __init__(self, client: ApiClient, node_name: str, clock: Clock) -> None:

@@ -21,7 +21,7 @@ CLASS = "veil"
 """The name of the RuntimeClass and of the StorageClass."""
 
 NODE_LABEL = "veil.dev/virtual-node"
-"""The Node has this label, and a taint with this key. Objects in Veil have it as an annotation."""
+"""The Node has this label, and a taint with this key."""
 
 DRIVER = "virtual-node.veil.dev"
 """The provisioner of the StorageClass, and the driver of its PersistentVolumes."""

@@ -9,7 +9,9 @@ from veil.client.kubeconfig import KubeConfig
 from veil.client.mirror import Mirror
 from veil.types import Obj
 from veil.virtual_node.cluster import WatchScope
-from veil.virtual_node.kinds import NODE_LABEL
+from veil.virtual_node.kinds import DRIVER
+
+_MARK = f"{DRIVER}/made-by"
 
 
 class RemoteNamespace:
@@ -33,12 +35,12 @@ class RemoteNamespace:
 
     def marked(self, resource: Resource, obj: Obj) -> Obj:
         """Returns ``obj`` as it is sent."""
-        annotations = obj["metadata"].get("annotations", {}) | {NODE_LABEL: self.mark}
+        annotations = obj["metadata"].get("annotations", {}) | {_MARK: self.mark}
         metadata = obj["metadata"] | {"namespace": self.name, "annotations": annotations}
         return obj | {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata}
 
     def is_own(self, obj: Obj) -> bool:
-        return bool(obj["metadata"].get("annotations", {}).get(NODE_LABEL) == self.mark)
+        return bool(obj["metadata"].get("annotations", {}).get(_MARK) == self.mark)
 
     async def own(self, resource: Resource) -> list[Obj]:
         """Returns the objects of a kind that this virtual node has made."""

@@ -12,7 +12,7 @@ from tests.unit.virtual_node.bound_pods import UID, FaultyApi, bound_pod, report
 from veil.client.api import ApiClient
 from veil.client.kubeconfig import KubeConfig
 from veil.types import Obj
-from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RemotePods
 from veil.virtual_node.remote import RemoteNamespace
@@ -31,7 +31,7 @@ class Sides:
     @asynccontextmanager
     async def virtual_node(self, mark: str = "ours") -> AsyncIterator[None]:
         """Settles before and after the block."""
-        cluster = OwnCluster(cast(ApiClient, self.kubernetes), "veil", LoopClock())
+        cluster = OwnKubernetes(cast(ApiClient, self.kubernetes), "veil", LoopClock())
         veil = RemoteNamespace(KubeConfig(server="unix:///nowhere"), cast(ApiClient, self.veil), mark)
         pods = RemotePods(VirtualNodeSettings(namespaces={"shop": OpenedNamespace("any")}), cluster, veil)
         async with asyncio.TaskGroup() as group:

@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from veil.errors import NotFound, VeilError
 from veil.loops import Backoff
 from veil.types import Obj
-from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT, SIGNING_REQUESTS
 from veil.virtual_node.settings import VirtualNodeSettings
 
@@ -35,7 +35,7 @@ RETRY_S = 60.0
 class ServingCertificate:
     """Keeps the newest certificate in ``context``. Its key lasts as long as this process."""
 
-    def __init__(self, settings: VirtualNodeSettings, cluster: OwnCluster, context: ssl.SSLContext) -> None:
+    def __init__(self, settings: VirtualNodeSettings, cluster: OwnKubernetes, context: ssl.SSLContext) -> None:
         self._values = settings.certificate
         self._client = cluster.client
         self._clock = cluster.clock

@@ -9,7 +9,7 @@ from veil.client.kinds import CORE_NODES
 from veil.client.requests import JSON_PATCH, Call
 from veil.errors import ConfigInvalid, VeilError
 from veil.types import Obj, rfc3339
-from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT, LEASES, NODE_LABEL
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
@@ -26,7 +26,7 @@ _TAINT = {"key": NODE_LABEL, "value": "true", "effect": "NoSchedule"}
 class NodeRegistration:
     """Keeps the Node there and ready, also while Veil is away: Kubernetes would evict Pods that still run."""
 
-    def __init__(self, settings: VirtualNodeSettings, cluster: OwnCluster, veil: RemoteNamespace) -> None:
+    def __init__(self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace) -> None:
         self._settings = settings
         self._client = cluster.client
         self._clock = cluster.clock

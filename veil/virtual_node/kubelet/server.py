@@ -19,7 +19,7 @@ from veil.client.blocking import tls_context
 from veil.client.kinds import PODS
 from veil.errors import VeilError
 from veil.types import Obj
-from veil.virtual_node.cluster import OwnCluster
+from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import POD_METRICS, remote_name
 from veil.virtual_node.kubelet.callers import identify, is_allowed
 from veil.virtual_node.kubelet.metrics import UseCounters
@@ -55,7 +55,7 @@ class _Request:
 class KubeletServer:
     """Answers the API server and the metrics server about the Pods of one Node."""
 
-    def __init__(self, node_name: str, cluster: OwnCluster, veil: RemoteNamespace) -> None:
+    def __init__(self, node_name: str, cluster: OwnKubernetes, veil: RemoteNamespace) -> None:
         self._node_name = node_name
         self._cluster = cluster
         self._veil = veil

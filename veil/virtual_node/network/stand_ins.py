@@ -18,7 +18,7 @@ from veil.errors import AlreadyExists, Forbidden, InvalidInput, NotFound, Refuse
 from veil.loops import kept_up
 from veil.types import Obj
 from veil.uplink.frames import TCP, UDP, FlowTarget
-from veil.virtual_node.cluster import OwnCluster, WatchScope, delete_object
+from veil.virtual_node.cluster import OwnKubernetes, WatchScope, delete_object
 from veil.virtual_node.network import objects, policies
 from veil.virtual_node.network.api_proxy import serving_context
 from veil.virtual_node.network.junction import Junction
@@ -91,7 +91,7 @@ class StandIns:
     """Serves the network of all Pods. It calls ``changed`` with the uid of a Pod that needs another :meth:`ensure`."""
 
     def __init__(
-        self, settings: VirtualNodeSettings, cluster: OwnCluster, veil: KubeConfig, changed: Callable[[str], None]
+        self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: KubeConfig, changed: Callable[[str], None]
     ) -> None:
         self._settings, self._cluster, self._veil, self._changed = settings, cluster, veil, changed
         self._client = cluster.client

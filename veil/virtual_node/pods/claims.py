@@ -8,7 +8,7 @@ from veil.client.kinds import CORE_CLAIMS
 from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, InvalidInput, NotFound, VeilError
 from veil.types import Obj
-from veil.virtual_node.cluster import OwnCluster, WatchScope, delete_object
+from veil.virtual_node.cluster import OwnKubernetes, WatchScope, delete_object
 from veil.virtual_node.kinds import DRIVER, NODE_LABEL, VOLUMES, remote_name
 from veil.virtual_node.quantities import amount
 from veil.virtual_node.remote import RemoteNamespace
@@ -20,7 +20,7 @@ from veil.work_queue import WorkQueue
 class Provisioner:
     """Deletes data only for a volume that Kubernetes has released with the policy Delete, and never because of an absence."""
 
-    def __init__(self, settings: VirtualNodeSettings, cluster: OwnCluster, veil: RemoteNamespace) -> None:
+    def __init__(self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace) -> None:
         self._settings = settings
         self._cluster = cluster
         self._veil = veil

@@ -12,7 +12,7 @@ from uuid import UUID
 from veil.client.kinds import PODS
 from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, VeilError
 from veil.types import Obj, rfc3339
-from veil.virtual_node.cluster import OwnCluster, delete_object
+from veil.virtual_node.cluster import OwnKubernetes, delete_object
 from veil.virtual_node.kinds import REMOTE_PREFIX, remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork, StandInLost, StandIns
 from veil.virtual_node.pods.status import DEADLINE, STOPPING, SUBMITTED, StatusDraft, condition, has_ended, holds
@@ -39,7 +39,7 @@ _USUAL_WAITS = ("ContainerCreating", "PodInitializing")
 class RemotePods:
     """Handles one Pod's uid at a time, whenever either side has changed."""
 
-    def __init__(self, settings: VirtualNodeSettings, cluster: OwnCluster, veil: RemoteNamespace) -> None:
+    def __init__(self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace) -> None:
         self._settings = settings
         self._cluster = cluster
         self._veil = veil
