@@ -1,5 +1,6 @@
 """Pods on another organisation's machine are in the cluster's network. The tests use sockets in each Pod's network namespace."""
 
+import base64
 import hashlib
 import http.client
 import json
@@ -18,10 +19,10 @@ import pytest
 from bench.mesh.wires import Wire
 from bench.virtual_node.clusters import STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
-from veil.client.kinds import CORE_SERVICES, PODS
+from veil.client.kinds import CORE_SECRETS, CORE_SERVICES, PODS
 from veil.types import Obj
 from veil.virtual_node.network.api_proxy import ACCOUNT
-from veil.virtual_node.network.link import DUMMY_TOKEN
+from veil.virtual_node.network.link import DUMMY_TOKEN, RULES, SERVER_NAME
 from veil.virtual_node.network.objects import stand_in_name
 from veil.virtual_node.network.policies import STAND_IN
 
@@ -180,6 +181,33 @@ def test_other_namespaces_and_nodes_are_closed(clusters: ClusterPair, start: Sta
             near.reaches(*target)
             assert not far.ask(*target)
         of_node.shutdown(socket.SHUT_RDWR)
+
+
+def test_a_link_needs_the_secret_of_its_pod(clusters: ClusterPair, namespace: str, start: Start) -> None:
+    far, other = start("far", "far-2")
+    stand_in = clusters.find(PODS, stand_in_name(far.pod), namespace)
+    given = {one["name"]: one.get("value") for one in stand_in["spec"]["containers"][0]["env"]}
+    context = ssl.create_default_context(cadata=given["LINK_AUTHORITY"])
+
+    def answer_to_secret(of: Place) -> bytes:
+        secret = base64.b64decode(clusters.find(CORE_SECRETS, stand_in_name(of.pod), namespace)["data"]["link"]).decode()
+        with clusters.inside():
+            plain = socket.create_connection((given["LINK_HOST"], given["LINK_PORT"]), WAIT_S)
+        with context.wrap_socket(plain, server_hostname=SERVER_NAME) as link, suppress(ConnectionError, ssl.SSLEOFError):
+            link.sendall(
+                json.dumps({"pod": given["POD_UID"], "secret": secret, "uid": "", "address": far.address}).encode() + b"\n"
+            )
+            return link.recv(1)
+        return b""
+
+    assert answer_to_secret(other) == b""
+    until("the right secret gets rules", lambda: answer_to_secret(far) == RULES)
+    other.reaches(far.address, far.listen())
+
+    restricted = "pod-security.kubernetes.io/enforce=restricted"
+    clusters.kubectl("label", "namespace", namespace, restricted)
+    copy = json.dumps(stand_in | {"metadata": {"name": "copy", "namespace": namespace}})
+    assert "created" in clusters.kubectl("create", "--dry-run=server", "--filename=-", stdin=copy)
 
 
 def test_network_policies_hold(clusters: ClusterPair, namespace: str, start: Start) -> None:
