@@ -252,7 +252,7 @@ def test_the_api_answers_and_its_token_stays(clusters: ClusterPair, namespace: s
     assert (far.account / "token").read_text() == DUMMY_TOKEN
     assert "eyJhbGci" not in json.dumps(clusters.in_veil()), "the start of every JWT"
 
-    watch = far.api(api, "GET", f"{own}/configmaps?watch=1&fieldSelector=metadata.name=note")
+    watch = far.api(api, "GET", f"{own}/configmaps?watch=1&resourceVersion=0&fieldSelector=metadata.name=note")
     assert far.api(api, "POST", f"{own}/configmaps", {"metadata": {"name": "note"}, "data": {"a": "b" * 500_000}}).status == 201
     assert json.loads(watch.readline())["object"]["data"] == {"a": "b" * 500_000}
     assert far.api(api, "GET", "/api/v1/nodes").status == 403

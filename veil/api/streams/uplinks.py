@@ -1,6 +1,7 @@
 """The API passes the bytes of an Instance's uplink (:mod:`veil.uplink`) through a WebSocket, and reads none of them."""
 
 import asyncio
+from contextlib import suppress
 
 from aiohttp import WSMsgType, web
 
@@ -8,19 +9,32 @@ from veil.api.ports import UplinkSource
 from veil.api.status import Rejected
 from veil.api.streams.forwards import MESSAGE_MAX_BYTES
 from veil.api.streams.websockets import PatientSocket
-from veil.services.relay import CHUNK_BYTES
+from veil.errors import VeilError
+from veil.services.relay import CHUNK_BYTES, Stream
 from veil.types import Obj
 from veil.uplink.frames import PROTOCOL
 from veil.uplink.sockets import until_one_ends
 
 
 async def respond(request: web.Request, source: UplinkSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
-    """Passes bytes until either end goes, or the server closes. Raises Rejected, and as the source does."""
+    """Passes bytes until either end goes, or the server closes. Raises Rejected.
+
+    A message of text says why there is no uplink, because clients cannot read the body of a refused handshake.
+    """
     socket = PatientSocket(protocols=(PROTOCOL,), max_msg_size=MESSAGE_MAX_BYTES, compress=False)
     if socket.can_prepare(request).protocol != PROTOCOL:
         raise Rejected(400, "BadRequest", f"an uplink needs a WebSocket with the subprotocol {PROTOCOL}")
-    host = await source.attach(instance)
+    await socket.prepare(request)
+    try:
+        await _pass(socket, await source.attach(instance), closing)
+    except VeilError as error:
+        with suppress(ConnectionError):
+            await socket.send_str(error.message)
+    await socket.close()
+    return socket
 
+
+async def _pass(socket: PatientSocket, host: Stream, closing: asyncio.Event) -> None:
     async def to_host() -> None:
         while (message := await socket.receive()).type is WSMsgType.BINARY:
             host.writer.write(message.data)
@@ -31,9 +45,6 @@ async def respond(request: web.Request, source: UplinkSource, instance: Obj, clo
             await socket.send_bytes(data)
 
     try:
-        await socket.prepare(request)
         await until_one_ends(to_host(), from_host(), closing.wait())
     finally:
         host.writer.transport.abort()
-    await socket.close()
-    return socket

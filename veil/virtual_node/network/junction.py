@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import logging
 from collections.abc import Callable
 
 import aiohttp
@@ -11,14 +10,12 @@ import msgspec
 from veil.client.execs import open_socket
 from veil.client.kinds import PODS
 from veil.client.kubeconfig import KubeConfig
-from veil.errors import VeilError
+from veil.errors import Unavailable, VeilError
 from veil.loops import Backoff
 from veil.uplink.frames import PROTOCOL
 from veil.uplink.sockets import until_one_ends
 from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.network.link import FROM_HOST, RULES, StandInRules, piece
-
-log = logging.getLogger(__name__)
 
 PIECE_BYTES = 1 << 18
 ATTACH_AGAIN_S = (0.25, 5.0)
@@ -97,9 +94,9 @@ class Junction:
                         link.write(piece(FROM_HOST, message.data))
                         self._set_linked(True)
                         await link.drain()
+                    if message.type is aiohttp.WSMsgType.TEXT:
+                        raise Unavailable(message.data)
             except (VeilError, aiohttp.ClientError) as error:
-                if str(error) != self.problem:
-                    log.info("%s has no uplink: %s", self._name, error)
                 self.problem = str(error)
             if self.is_linked:
                 return
