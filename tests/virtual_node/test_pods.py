@@ -123,7 +123,7 @@ def test_a_claim_outlives_its_pod_and_ends_with_its_deletion(clusters: ClusterPa
 def test_a_pod_that_cannot_run_is_pending_and_says_why(clusters: ClusterPair, namespace: str) -> None:
     pods = {
         "hostPath": a_pod("path", volumes=[{"name": "root", "hostPath": {"path": "/"}}]),
-        "privileged": with_main(a_pod("mighty"), securityContext={"privileged": True}),
+        "SYS_ADMIN": with_main(a_pod("mighty"), securityContext={"capabilities": {"add": ["SYS_ADMIN"]}}),
         "NoHost": with_main(a_pod("huge"), resources={"requests": {"memory": "30Gi"}}),
         'secret "late" not found': with_main(a_pod("early"), envFrom=[{"secretRef": {"name": "late"}}]),
     }

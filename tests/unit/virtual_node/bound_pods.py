@@ -60,7 +60,8 @@ class FaultyApi:
 
     async def list(self, resource: Resource, namespace: str, **selectors: str) -> Obj:
         self._answer()
-        return {"items": [*self.objects.values()], "metadata": {"resourceVersion": len(self._changes)}}
+        items = [one for one in self.objects.values() if one.get("kind", "Pod") == resource.kind]
+        return {"items": items, "metadata": {"resourceVersion": len(self._changes)}}
 
     async def watch(self, resource: Resource, namespace: str, *, since: str, **options: object) -> AsyncIterator[Change]:
         told = int(since)

@@ -26,6 +26,7 @@ from veil.virtual_node.translation.variables import escaped
 SETTINGS = VirtualNodeSettings(namespaces={"shop": OpenedNamespace("any")}, budget={"cpu": 4})
 NETWORK = PodNetwork(address="192.0.2.7", spec={}, token="dummy", authority="the stand-in's")
 STORED: tuple[Obj, ...] = (
+    {"kind": "NetworkPolicy", "metadata": {"name": "closed"}, "spec": {"podSelector": {"matchLabels": {"app": "db"}}}},
     {"metadata": {"name": "private"}, "data": {"key": "c2VjcmV0"}},
     {"metadata": {"name": "shared", "labels": {ANY_HOST: "true"}}, "data": {"key": "JChBKQ==", "bytes": "/w=="}},
     {"metadata": {"name": "token", "labels": {ANY_HOST: "true"}}, "type": "kubernetes.io/service-account-token"},
@@ -53,6 +54,7 @@ def from_secret(name: str, key: str, **more: bool) -> Obj:
     [
         (bound_pod(runtimeClassName=None), "only if it asks to"),
         (bound_pod({"ports": [{"hostPort": 80}]}), "hostPort"),
+        (bound_pod() | {"metadata": {"namespace": "shop", "labels": {"app": "db"}}}, "NetworkPolicy closed"),
         (mounting({"nfs": {}}), "stays in this cluster"),
         (mounting({"secret": {"secretName": "private"}}), "would read the Secret private"),
         (mounting({"projected": {"sources": [{"secret": {"name": "private", "optional": True}}]}}), "would read"),

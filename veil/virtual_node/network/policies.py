@@ -42,12 +42,12 @@ def limits_egress(policies: Iterable[Obj], namespace: str, labels: Mapping[str, 
         one["metadata"]["namespace"] == namespace
         and STAND_IN not in one["metadata"].get("labels", {})
         and "Egress" in one["spec"].get("policyTypes", ())
-        and _selects(one["spec"].get("podSelector", {}), labels)
+        and selects(one["spec"].get("podSelector", {}), labels)
         for one in policies
     )
 
 
-def _selects(selector: Obj, labels: Mapping[str, str]) -> bool:
+def selects(selector: Obj, labels: Mapping[str, str]) -> bool:
     def holds(term: Obj) -> bool:
         has = labels.get(term["key"]) in term["values"] if term["operator"] in ("In", "NotIn") else term["key"] in labels
         return has == (term["operator"] in ("In", "Exists"))

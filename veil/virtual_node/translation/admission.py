@@ -34,7 +34,11 @@ def closed(namespace: str) -> str:
 
 def joins_network(pod: Obj, opened: OpenedNamespace) -> bool:
     """True if the Pod gets an address in its cluster. A dataset's site allows no such way out."""
-    return bool(opened.organisations) and not any(map(_is_dataset, pod["spec"].get("volumes", ())))
+    return bool(opened.organisations) and not has_dataset(pod)
+
+
+def has_dataset(pod: Obj) -> bool:
+    return any(map(_is_dataset, pod["spec"].get("volumes", ())))
 
 
 def _obstacles(pod: Obj, settings: VirtualNodeSettings) -> Iterator[str]:

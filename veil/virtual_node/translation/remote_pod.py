@@ -11,7 +11,7 @@ from veil.virtual_node.settings import NetworkValues, OpenedNamespace, VirtualNo
 from veil.virtual_node.translation.downward import DownwardApi
 from veil.virtual_node.translation.sources import PodSources, mounted_volumes
 from veil.virtual_node.translation.variables import ContainerVariables, escaped
-from veil.virtual_node.translation.volumes import VolumeFiles
+from veil.virtual_node.translation.volume_files import VolumeFiles
 
 TOKEN_CPU = Fraction(1, 10)
 """Charts request so little without meaning a limit. A host would make it one, so such a request stays behind."""

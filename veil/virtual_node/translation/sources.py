@@ -5,12 +5,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from veil.client.api import ApiClient
-from veil.client.kinds import CORE_CLAIMS, CORE_CONFIGMAPS, CORE_SECRETS, CORE_SERVICES, Resource
+from veil.client.kinds import CORE_CLAIMS, CORE_CONFIGMAPS, CORE_SECRETS, CORE_SERVICES, KUBERNETES_POLICIES, Resource
 from veil.errors import InvalidInput
 from veil.types import Obj
 from veil.virtual_node.kinds import CLASS, DRIVER, VOLUMES
+from veil.virtual_node.network.policies import selects
 from veil.virtual_node.settings import OpenedNamespace
-from veil.virtual_node.translation.admission import containers_of, joins_network
+from veil.virtual_node.translation.admission import containers_of, has_dataset, joins_network
 
 ANY_HOST = "veil.dev/any-host"
 """A Secret with this label, set to "true", may go to hosts that the owner has not named."""
@@ -76,7 +77,17 @@ async def gather(client: ApiClient, pod: Obj, opened: OpenedNamespace) -> PodSou
         sources.services.append(await client.get(CORE_SERVICES, "kubernetes", "default"))
         if pod["spec"].get("enableServiceLinks", True):
             sources.services.extend((await client.list(CORE_SERVICES, namespace))["items"])
+    elif not has_dataset(pod):  # its site's rules alone say what such a Pod reaches
+        await _require_no_policy(client, pod)
     return sources
+
+
+async def _require_no_policy(client: ApiClient, pod: Obj) -> None:
+    """Without a stand-in, the cluster sees none of a Pod's traffic."""
+    for policy in (await client.list(KUBERNETES_POLICIES, pod["metadata"]["namespace"]))["items"]:
+        if selects(policy["spec"].get("podSelector", {}), pod["metadata"].get("labels", {})):
+            name = policy["metadata"]["name"]
+            raise InvalidInput(f"the NetworkPolicy {name} cannot hold with `hosts: any`: name the hosts in the chart")
 
 
 def _sources(pod: Obj) -> Iterator[Obj]:
