@@ -19,8 +19,9 @@ import pytest
 from bench.mesh.wires import Wire
 from bench.virtual_node.clusters import STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
-from veil.client.kinds import CORE_SECRETS, CORE_SERVICES, PODS
+from veil.client.kinds import CORE_SECRETS, CORE_SERVICES, PODS, WORKLOADS
 from veil.types import Obj
+from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.network.api_proxy import ACCOUNT
 from veil.virtual_node.network.link import DUMMY_TOKEN, RULES, SERVER_NAME
 from veil.virtual_node.network.objects import stand_in_name
@@ -168,6 +169,9 @@ def test_a_program_connects_as_its_first_act(clusters: ClusterPair, namespace: s
     connection, (client, _) = listener.accept()
     with connection:
         assert connection.recv(99).decode().strip() == client == clusters.wait_pod(namespace, "far")["status"]["podIP"]
+    name = remote_name(clusters.find(PODS, "far", namespace)["metadata"]["uid"])
+    [workload] = [one for one in clusters.in_veil(WORKLOADS) if one["metadata"]["name"] == name]
+    assert ("taskPool" in workload["status"]) == (restart == "Never")
 
 
 def test_other_namespaces_and_nodes_are_closed(clusters: ClusterPair, start: Start) -> None:
@@ -269,11 +273,14 @@ def test_the_network_outlasts_a_restart_that_closes_the_api(clusters: ClusterPai
     near.reaches(far.address, far.listen(80))
     assert far.api(api, "GET", "/api").status == 200
     opened = clusters.values()["namespaces"]
-    clusters.install({"namespaces": opened | {namespace: {"hosts": opened["*"]["hosts"]}}})
+    clusters.install({"namespaces": opened | {namespace: {"hosts": [clusters.accounts["home"]]}}})
     near.reaches(far.address, 80)
     assert far.reaches(near.address, near.listen()) == far.address
     with pytest.raises((ConnectionError, ssl.SSLEOFError)):
         far.api(api, "GET", "/api")
+    [at_home] = start("far-home")
+    assert clusters.host_of(at_home.pod) == "home"
+    at_home.reaches(far.address, 80)
 
     clusters.install()
     near.reaches(far.address, 80)
