@@ -21,7 +21,7 @@ def core(kind: str, name: str, **parts: object) -> Obj:
 
 def test_a_pod_finds_what_it_finds_on_a_real_node(clusters: ClusterPair, namespace: str) -> None:
     script = """cat /work/first /files/deep/text /files/label; md5sum /files/bytes; stat -Lc %a /files/bytes /files/label
-        hostname; env | grep -E '^(T_|WEB_|KUBERNETES_)' | sort; echo '$(T_WORD) $$(T_WORD) $$ $(NONE)'"""
+        hostname; hostname -f; env | grep -E '^(T_|WEB_|KUBERNETES_)' | sort; echo '$(T_WORD) $$(T_WORD) $$ $(NONE)'"""
     sources = [
         {"configMap": {"name": "texts", "items": [{"key": "WORD", "path": "deep/text"}]}},
         {"secret": {"name": "keys", "items": [{"key": "bytes", "path": "bytes", "mode": 0o400}]}},
@@ -50,6 +50,7 @@ def test_a_pod_finds_what_it_finds_on_a_real_node(clusters: ClusterPair, namespa
             on_veil=name == "remote",
             restartPolicy="Never",
             hostname="same",
+            subdomain="all",
             volumes=volumes,
             initContainers=[first],
         )

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import re
 import ssl
 import urllib.request
 from contextlib import closing
@@ -66,3 +67,11 @@ def test_unnamed_hosts_get_no_secret_and_a_closed_namespace_no_host(pair: Cluste
         until("its namespace is refused", lambda: "is not opened" in events_of(pair, other, pod))
         with pytest.raises(NodeUnavailable, match="Forbidden"):
             pair.kubectl("get", "secret", "key", "-n", other, f"--as=system:serviceaccount:{SYSTEM}:veil-virtual-node")
+
+
+def test_a_pod_waits_for_the_named_organisation_although_others_have_room(pair: ClusterPair, namespace: str) -> None:
+    pair.install({"namespaces": {namespace: {"hosts": ["0x" + "ab" * 20]}}})
+    pods = a_pod("server"), a_pod("task", restartPolicy="Never")
+    pair.apply(namespace, *pods)
+    until("both say why", lambda: all(re.search("NoHost.*organisation", events_of(pair, namespace, pod)) for pod in pods))
+    assert not any(pair.host_of(pair.wait_pod(namespace, name, "Pending")) for name in ("server", "task"))

@@ -15,7 +15,7 @@ from veil.errors import InvalidInput
 from veil.types import Obj
 from veil.virtual_node.kinds import DRIVER, remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork
-from veil.virtual_node.pods.pools import wanted_pools
+from veil.virtual_node.pods.pools import pool_labels, wanted_pools
 from veil.virtual_node.quantities import amount
 from veil.virtual_node.settings import OpenedNamespace, PoolValues, VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit
@@ -110,6 +110,24 @@ async def test_the_service_accounts_files_are_the_stand_ins() -> None:
 )
 def test_quantities(text: str, value: Fraction) -> None:
     assert amount(text) == value
+
+
+async def test_what_a_kubelet_tolerates_is_written_as_veil_needs_it() -> None:
+    main = {"livenessProbe": {"httpGet": {"path": "healthz"}}, "volumeMounts": [{"name": "v", "mountPath": "keys"}]}
+    pod = bound_pod(
+        main, securityContext={"fsGroup": 1}, volumes=[{"name": "v", "secret": {"secretName": "shared", "defaultMode": 0o550}}]
+    )
+    pod["metadata"]["name"] = "migrate-1.2"
+    spec = (await translated(pod))["spec"]
+    (container,), (volume,) = spec["containers"], spec["volumes"]
+    assert (container["livenessProbe"]["httpGet"]["path"], container["volumeMounts"][0]["mountPath"]) == ("/healthz", "/keys")
+    assert (spec["hostname"], volume["secret"]["defaultMode"]) == ("migrate-1-2", 0o555)
+
+
+@pytest.mark.parametrize("policy", ["Always", "OnFailure", "Never"])
+def test_a_server_gets_no_slot(policy: str) -> None:
+    labels = pool_labels(bound_pod(restartPolicy=policy), PoolValues(enabled=True), OpenedNamespace("any"), "ours")
+    assert bool(labels) == (policy != "Always")
 
 
 def test_a_pool_keeps_its_name_only_while_its_slots_can_stay() -> None:

@@ -591,7 +591,7 @@ class Networks:
             others = {} if reader.uplink else seen[on_bridge]
             lines = [line for other, theirs in others.items() if other != instance for line in theirs]
             lines += [host_line(reader.own_address, *_in_full(reader, name)) for name in _called(reader, on_bridge=on_bridge)]
-            _rewrite_hosts(self.home(instance), "".join([LOOPBACK_HOSTS, *sorted(lines)]).encode())
+            _rewrite_hosts(self.home(instance), "".join(sorted(lines)).encode(), aliases_first=bool(reader.uplink))
 
 
 def _called(record: _Record, *, on_bridge: bool) -> list[str]:
@@ -604,11 +604,13 @@ def _called(record: _Record, *, on_bridge: bool) -> list[str]:
     return [name for name in record.names if name not in asked and is_host_name(name)]
 
 
-def _rewrite_hosts(home: Path, lines: bytes) -> None:
+def _rewrite_hosts(home: Path, lines: bytes, *, aliases_first: bool) -> None:
+    """The first line with the host name answers `hostname -f`. With an uplink, only the owner knows the domain."""
     with contextlib.suppress(FileNotFoundError):  # earlier versions have none
-        lines += (home / ALIASES).read_bytes()
+        aliases = (home / ALIASES).read_bytes()
+        lines = aliases + lines if aliases_first else lines + aliases
     with contextlib.suppress(FileNotFoundError), (home / HOSTS).open("r+b") as file:  # gone meanwhile
-        file.truncate(file.write(lines))
+        file.truncate(file.write(LOOPBACK_HOSTS.encode() + lines))
 
 
 def _in_full(record: _Record, name: str) -> tuple[str, ...]:

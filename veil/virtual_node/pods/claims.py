@@ -9,7 +9,7 @@ from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, InvalidInput, NotFound, VeilError
 from veil.types import Obj
 from veil.virtual_node.cluster import OwnKubernetes, WatchScope, delete_object
-from veil.virtual_node.kinds import DRIVER, NODE_LABEL, VOLUMES, remote_name
+from veil.virtual_node.kinds import CLASS, DRIVER, NODE_LABEL, VOLUMES, remote_name
 from veil.virtual_node.quantities import amount
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
@@ -60,6 +60,8 @@ class Provisioner:
         metadata, spec = claim["metadata"], claim["spec"]
         if self._settings.opened(metadata["namespace"]) is None:
             raise InvalidInput(closed(metadata["namespace"]))
+        if spec["storageClassName"] != CLASS:  # another class may promise to retain the data
+            raise InvalidInput(f"the virtual node serves only the StorageClass {CLASS}: name it in the claim")
         if spec.get("volumeMode") == "Block" or spec.keys() & {"dataSource", "dataSourceRef", "selector"}:
             raise InvalidInput("a volume in Veil is an empty directory: remove volumeMode, dataSource and selector")
         size = str(ceil(amount(spec["resources"]["requests"]["storage"])))

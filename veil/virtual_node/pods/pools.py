@@ -6,13 +6,14 @@ import logging
 
 import msgspec
 
-from veil.client.kinds import TASKPOOLS, WORKLOADS
+from veil.client.kinds import INSTANCES, TASKPOOLS, WORKLOADS
 from veil.errors import VeilError
-from veil.types import Obj
+from veil.types import LABEL_WORKLOAD, Obj
 from veil.virtual_node.cluster import delete_object
-from veil.virtual_node.kinds import COMPONENT
+from veil.virtual_node.kinds import COMPONENT, POOL_LABEL
+from veil.virtual_node.pods.status import cause_of, condition
 from veil.virtual_node.remote import RemoteNamespace
-from veil.virtual_node.settings import VirtualNodeSettings
+from veil.virtual_node.settings import OpenedNamespace, PoolValues, VirtualNodeSettings
 
 log = logging.getLogger(__name__)
 
@@ -20,13 +21,39 @@ LOOK_S = 20.0
 
 
 def wanted_pools(settings: VirtualNodeSettings, mark: str) -> dict[str, Obj]:
-    """Returns the specs by name. Another slot or list gives another name, because a change of them would fail running tasks."""
+    """Returns the specs by name."""
     values, pools = settings.pool, {}
-    for organisations in {one.organisations for one in settings.namespaces.values()} if values.enabled else ():
-        fixed = {"slot": values.slot} | ({"placement": {"organisations": organisations}} if organisations else {})
-        digest = hashlib.sha256(msgspec.json.encode([mark, fixed], order="sorted")).hexdigest()
-        pools[f"pool-{digest[:12]}"] = fixed | {"minSlots": values.min_slots, "maxSlots": values.max_slots}
+    for opened in settings.namespaces.values() if values.enabled else ():
+        name = _pool_name(values, opened, mark)
+        spec = {
+            "selector": f"{POOL_LABEL}={name}",
+            "slot": values.slot,
+            "minSlots": values.min_slots,
+            "maxSlots": values.max_slots,
+        }
+        pools[name] = spec | ({"placement": {"organisations": opened.organisations}} if opened.organisations else {})
     return pools
+
+
+def pool_labels(pod: Obj, values: PoolValues, opened: OpenedNamespace, mark: str) -> dict[str, str]:
+    """Returns the remote Pod's labels. A server gets none, because it would keep its slot from others for good."""
+    is_task = values.enabled and pod["spec"].get("restartPolicy", "Always") != "Always"
+    return {POOL_LABEL: _pool_name(values, opened, mark)} if is_task else {}
+
+
+async def why_no_slot(remote: Obj, veil: RemoteNamespace) -> str:
+    """Returns why a slot has no host in the pool for which the remote Pod waits; empty if all have one."""
+    pool = remote["metadata"].get("labels", {}).get(POOL_LABEL)
+    if pool is None or condition(remote, "PodScheduled"):  # it has a cause of its own
+        return ""
+    slots = (await veil.client.list(INSTANCES, veil.name, labels=f"{LABEL_WORKLOAD}={pool}"))["items"]
+    return next((cause_of(one) for one in slots if not one.get("status", {}).get("node")), "")
+
+
+def _pool_name(values: PoolValues, opened: OpenedNamespace, mark: str) -> str:
+    """Another slot or list of hosts gives another pool, because a change of them would fail running tasks."""
+    fixed = msgspec.json.encode([mark, values.slot, opened.organisations], order="sorted")
+    return f"pool-{hashlib.sha256(fixed).hexdigest()[:12]}"
 
 
 async def settle_pools(settings: VirtualNodeSettings, veil: RemoteNamespace) -> None:

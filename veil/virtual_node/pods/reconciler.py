@@ -15,7 +15,8 @@ from veil.types import Obj, rfc3339
 from veil.virtual_node.cluster import OwnKubernetes, delete_object
 from veil.virtual_node.kinds import REMOTE_PREFIX, remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork, StandInLost, StandIns
-from veil.virtual_node.pods.status import DEADLINE, STOPPING, SUBMITTED, StatusDraft, condition, has_ended, holds
+from veil.virtual_node.pods.pools import pool_labels, why_no_slot
+from veil.virtual_node.pods.status import DEADLINE, STOPPING, SUBMITTED, StatusDraft, cause_of, has_ended, holds
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit, closed, joins_network, unhonoured
@@ -104,7 +105,8 @@ class RemotePods:
 
     async def _keep_running(self, pod: Obj, remote: Obj | None, draft: StatusDraft) -> float | None:
         """Returns when to look again."""
-        left_s = self._until_deadline_s(pod)
+        limit_s = pod["spec"].get("activeDeadlineSeconds")
+        left_s = None if limit_s is None else float(limit_s) - self._age_s(pod)
         if left_s is not None and left_s <= 0 and not (remote and has_ended(remote)):
             await self._give_up(pod, draft, DEADLINE, "Pod was active on the node longer than the specified deadline")
             return None
@@ -128,7 +130,9 @@ class RemotePods:
             if network is None:
                 return
             sources = await gather(self._cluster.client, pod, opened)
-            remote = await self._veil.create(PODS, remote_pod(pod, sources, network, opened, self._settings))
+            wanted = remote_pod(pod, sources, network, opened, self._settings)
+            wanted["metadata"]["labels"] = pool_labels(pod, self._settings.pool, opened, self._veil.mark)
+            remote = await self._veil.create(PODS, wanted)
         except (InvalidInput, Forbidden) as error:
             draft.refuse(_words(error))
             await self._cluster.report(pod, "Refused", _words(error))
@@ -142,8 +146,13 @@ class RemotePods:
         if not has_ended(remote):
             await self._keep_connected(pod, draft, has_address=bool(address))
         draft.follow(remote, address=address, is_reachable=not address or self.stand_ins.is_linked(pod["metadata"]["uid"]))
-        if (placing := condition(remote, "PodScheduled")).get("status") == "False":
-            await self._cluster.report(pod, "NoHost", placing.get("message", ""))
+        await self._explain(pod, remote)
+
+    async def _explain(self, pod: Obj, remote: Obj) -> None:
+        """Writes Events. Every Pod is without a host for a moment, which needs none."""
+        if not holds(remote, "PodScheduled") and self._age_s(pod) >= RETRY_S:
+            causes = cause_of(remote), await why_no_slot(remote, self._veil)
+            await self._cluster.report(pod, "NoHost", "; ".join(filter(None, causes)) or "Veil is looking for a host")
         for one in (*remote["status"].get("initContainerStatuses", ()), *remote["status"].get("containerStatuses", ())):
             if (waiting := one["state"].get("waiting")) and waiting["reason"] not in _USUAL_WAITS:
                 await self._cluster.report(pod, waiting["reason"], f"{one['name']}: {waiting.get('message', 'it waits')}")
@@ -202,11 +211,9 @@ class RemotePods:
             return False
         return True
 
-    def _until_deadline_s(self, pod: Obj) -> float | None:
-        limit_s, began = pod["spec"].get("activeDeadlineSeconds"), pod["status"].get("startTime")
-        if limit_s is None or began is None:
-            return None
-        return float(datetime.fromisoformat(began).timestamp() + limit_s - self._cluster.clock.now_s())
+    def _age_s(self, pod: Obj) -> float:
+        began = pod["status"].get("startTime")
+        return self._cluster.clock.now_s() - datetime.fromisoformat(began).timestamp() if began else 0.0
 
 
 def _grace_s(pod: Obj) -> int:

@@ -35,6 +35,11 @@ def has_ended(pod: Obj) -> bool:
     return pod["status"].get("phase") in ENDED
 
 
+def cause_of(obj: Obj) -> str:
+    """Returns the reason and the message in the status of an object of Veil."""
+    return ": ".join(filter(None, map(obj.get("status", {}).get, ("reason", "message"))))
+
+
 class StatusDraft:
     """Changes a copy of a Pod's status at the time ``now``. It keeps what others have written there."""
 
@@ -78,6 +83,8 @@ class StatusDraft:
         if theirs.get("phase") == "Failed" and theirs.get("reason") in _DISRUPTIONS:
             self._fail(theirs["reason"], theirs.get("message", ""))
             self.end()
+        elif theirs.get("phase") == "Failed":
+            self._status["message"] = cause_of(remote)
 
     def stop(self, reason: str, message: str) -> None:
         """Notes why the Pod has to fail. Its phase stays, so that no controller starts a successor beside it."""

@@ -1,5 +1,6 @@
 """Writes the remote Pod. A field that this module does not know goes to Veil's API, which honours or refuses it. Pure."""
 
+from copy import deepcopy
 from fractions import Fraction
 from math import ceil
 
@@ -8,6 +9,7 @@ from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork
 from veil.virtual_node.quantities import amount
 from veil.virtual_node.settings import NetworkValues, OpenedNamespace, VirtualNodeSettings
+from veil.virtual_node.translation.admission import containers_of
 from veil.virtual_node.translation.downward import DownwardApi
 from veil.virtual_node.translation.sources import PodSources, mounted_volumes
 from veil.virtual_node.translation.variables import ContainerVariables, escaped
@@ -27,13 +29,15 @@ _OF_CONTAINER = {"envFrom", "resizePolicy", "stdin", "stdinOnce", "tty"}
 
 def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: OpenedNamespace, settings: VirtualNodeSettings) -> Obj:
     """Returns the Pod for Veil's API. Only its name and its organisations are public. Raises InvalidInput."""
+    pod = pod if network.address else _without_account(pod)
     metadata, written = pod["metadata"], pod["spec"]
     downward = DownwardApi(pod, network.address, pod["status"].get("hostIP", settings.address), settings.budget)
     files = VolumeFiles(sources, downward, network.token, network.authority)
     logins = list(files.logins(pod))
+    hostname = written.get("hostname") or metadata["name"].replace(".", "-")[:_HOST_NAME_MAX_CHARS].rstrip("-")
     spec = _without(written, _OF_SCHEDULER | _DONE_HERE) | {
         "once": True,
-        "hostname": written.get("hostname") or metadata["name"][:_HOST_NAME_MAX_CHARS].rstrip("-."),
+        "hostname": hostname,
         "volumes": [*map(files.remote, mounted_volumes(pod)), *logins],
         "imagePullSecrets": [{"name": login["name"]} for login in logins],
     }
@@ -41,8 +45,19 @@ def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: Opene
         spec[kind] = [_container(one, ContainerVariables(one, sources, downward)) for one in written.get(kind, ())]
     if network.address and written.get("dnsPolicy", "ClusterFirst").startswith("ClusterFirst"):
         spec |= {"dnsPolicy": "None", "dnsConfig": _resolver(pod, settings.network)}
+    if network.address and "subdomain" in written:
+        in_full = f"{hostname}.{written['subdomain']}.{metadata['namespace']}.svc.{settings.network.domain}"
+        spec["hostAliases"] = [{"ip": network.address, "hostnames": [in_full, hostname]}, *written.get("hostAliases", ())]
     annotations = {"veil.dev/organisations": ",".join(opened.organisations)} if opened.organisations else {}
     return {"metadata": {"name": remote_name(metadata["uid"]), "annotations": annotations}, "spec": _filled(spec) | network.spec}
+
+
+def _without_account(pod: Obj) -> Obj:
+    """Leaves out the volume that Kubernetes adds for the API. A dataset's site would count it as a change of the program."""
+    pod = deepcopy(pod)
+    for one in containers_of(pod):
+        one["volumeMounts"] = [mount for mount in one.get("volumeMounts", ()) if not mount["name"].startswith("kube-api-access-")]
+    return pod
 
 
 def _container(container: Obj, variables: ContainerVariables) -> Obj:
@@ -56,13 +71,20 @@ def _container(container: Obj, variables: ContainerVariables) -> Obj:
     for name in ("startupProbe", "readinessProbe", "livenessProbe"):
         if command := container.get(name, {}).get("exec", {}).get("command"):
             new[name] = container[name] | {"exec": {"command": list(map(variables.expanded, command))}}
+        elif request := container.get(name, {}).get("httpGet"):
+            new[name] = container[name] | {"httpGet": request | {"path": _rooted(request.get("path", ""))}}
     return _filled(new)
 
 
 def _mount(mount: Obj, variables: ContainerVariables) -> Obj:
+    mount = mount | {"mountPath": _rooted(mount["mountPath"])}
     if "subPathExpr" not in mount:
         return mount
     return _without(mount, {"subPathExpr"}) | {"subPath": variables.sub_path(mount["subPathExpr"])}
+
+
+def _rooted(path: str) -> str:
+    return "/" + path.removeprefix("/")
 
 
 def _resources(resources: Obj) -> Obj:

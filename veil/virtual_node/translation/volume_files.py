@@ -35,14 +35,14 @@ class VolumeFiles:
         files = {
             normpath(item["path"]): (item, data) for part in parts for item, data in self._files(part, is_account=is_account)
         }
-        inline: Obj = {"files": {}, "defaultMode": given.get("defaultMode", 0o644)}
+        inline: Obj = {"files": {}, "defaultMode": self._mode(given.get("defaultMode", 0o644))}
         for path, (item, data) in files.items():
             try:
                 inline["files"][path] = data.decode()
             except UnicodeDecodeError:
                 inline.setdefault("binary", {})[path] = base64.b64encode(data).decode()
             if "mode" in item:
-                inline.setdefault("modes", {})[path] = item["mode"]
+                inline.setdefault("modes", {})[path] = self._mode(item["mode"])
         return {"name": volume["name"], "secret": inline}
 
     def logins(self, pod: Obj) -> Iterator[Obj]:
@@ -52,6 +52,11 @@ class VolumeFiles:
             login = b'{"auths":%s}' % found[".dockercfg"] if ".dockercfg" in found else found.get(".dockerconfigjson")
             if login:
                 yield {"name": f"veil-login-{number}", "secret": {"files": {"config.json": login.decode(errors="replace")}}}
+
+    def _mode(self, written: int) -> int:
+        """A kubelet lets the fsGroup read each file. A host sets no group, but all of the Pod's programs are its members."""
+        has_group = "fsGroup" in self.downward.pod["spec"].get("securityContext", {})
+        return written | 0o444 | (written & 0o010) >> 3 if has_group else written
 
     def _files(self, part: Obj, *, is_account: bool) -> Iterator[tuple[Obj, bytes]]:
         """Yields the item and the content of each file."""
