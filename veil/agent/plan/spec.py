@@ -276,7 +276,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
     own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
     others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
     hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
-    if "hostname" in template and not is_label(hostname := str(template["hostname"])):
+    if "hostname" in template and not is_dotted(hostname := str(template["hostname"])):
         raise ValueError("its hostname is invalid")
     names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
     home, by_runtime = surroundings.network_home, surroundings.network_by_runtime

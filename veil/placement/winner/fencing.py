@@ -35,11 +35,20 @@ Permit = Literal["start", "go on", "end"]
 
 def is_fenced(template: bytes) -> bool:
     """True if the body's replicas are to be ended where another node may run them too, which is the default."""
+    return _field(template, "fencing") != "none"
+
+
+def has_once(template: bytes) -> bool:
+    """True for the body of a Pod with ``once``, whose node stops it when the chain has its end."""
+    return bool(_field(template, "once"))
+
+
+def _field(template: bytes, name: str) -> object:
     try:
         spec = decode(template, Body, max_bytes=BODY_MAX_BYTES).spec.get("template")
     except WireInvalid:
-        return True
-    return not isinstance(spec, dict) or spec.get("fencing") != "none"
+        return None
+    return spec.get(name) if isinstance(spec, dict) else None
 
 
 class ChainSight:

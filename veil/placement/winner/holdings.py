@@ -31,7 +31,7 @@ from veil.placement.rules.groups import is_trial
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.announcements import Announcements
 from veil.placement.winner.dismissals import Dismissals
-from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, is_fenced
+from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, has_once, is_fenced
 from veil.placement.winner.opening import is_member, open_with
 from veil.placement.winner.renewals import ANSWER_MAX_S, RenewalSchedule, bound_of
 from veil.store.journal import Binding
@@ -318,6 +318,9 @@ class Holdings:
         return self._look_at(key) if binding.state != "bound" else []
 
     def _is_to_stop(self, binding: Binding, peer: PeerId, reason: str) -> bool:
+        found = anchored(self.local.view, binding.object_id)
+        if found and found.generation == binding.generation and found.envelope.steering.ended and has_once(binding.template):
+            return False  # its logs stay until its deletion, although a coordinator retires finished work whose node was away
         kept_s = self._progress[binding.key].sole_s
         if self._renewals.says_ended(binding.key):
             return True

@@ -1,15 +1,18 @@
 """Which fields a Pod with ``once`` may have, and that other objects stay as they are."""
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.unit.agent.host import instance
 from veil.agent.plan.security import SAFE_SYSCTLS
+from veil.agent.plan.spec import LogPaths, Surroundings, plan_instance
 from veil.api.kinds import BARE_POD
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.api.kubernetes.views import stored, written_as
 from veil.api.validation import admissible
-from veil.errors import ManifestInvalid
+from veil.errors import InvalidInput, ManifestInvalid
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 
@@ -34,12 +37,12 @@ def files(**secret: Any) -> Obj:
 
 
 def test_its_fields_need_no_warning_and_the_chain_learns_that_it_runs_once() -> None:
-    found, warnings = admitted(once=True, hostname="inner", **probing("192.0.2.1"), **sysctls(*SAFE_SYSCTLS))
-    assert (found.spec["template"]["hostname"], found.parts.steering.once, warnings) == ("inner", True, ())
+    found, warnings = admitted(once=True, hostname="in.ner", **probing("192.0.2.1"), **sysctls(*SAFE_SYSCTLS))
+    assert (found.spec["template"]["hostname"], found.parts.steering.once, warnings) == ("in.ner", True, ())
 
 
 def test_another_pod_keeps_its_template() -> None:
-    found, warnings = admitted("Warn", hostname="inner", **probing("192.0.2.1"))
+    found, warnings = admitted("Warn", hostname="in.ner", **probing("192.0.2.1"))
     assert (found.spec, len(warnings)) == (admitted(**probing(""))[0].spec, 2)
 
 
@@ -59,6 +62,17 @@ def test_another_pod_keeps_its_template() -> None:
 def test_what_is_refused(spec: Obj, why: str) -> None:
     with pytest.raises(ManifestInvalid, match=why):
         admitted(once=True, **spec)
+
+
+@pytest.mark.parametrize(
+    "template",
+    [probing("192.0.2.1") | {"hostNetwork": True}, probing("example.org"), sysctls("kernel.shmmax"), {"hostname": "a b"}],
+)
+def test_the_host_checks_a_sealed_template_itself(template: Obj, tmp_path: Path) -> None:
+    around = Surroundings(node="node", log_paths=LogPaths(tmp_path), volumes_home=tmp_path, network_home=tmp_path)
+    assert plan_instance(instance(once=True, network="bridge", hostname="in.ner"), around).containers[0].spec.hostname == "in.ner"
+    with pytest.raises(InvalidInput):
+        plan_instance(instance(once=True, network="bridge", **template), around)
 
 
 def test_only_the_init_container_that_fails_backs_off() -> None:

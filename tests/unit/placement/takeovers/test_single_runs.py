@@ -8,6 +8,9 @@ from tests.unit.placement.takeovers.succession import HOME, SuccessionWorld
 from veil.placement import reasons
 from veil.placement.committee import single_runs
 from veil.types import ReplicaKey
+from veil.wire.codec import encode
+from veil.wire.objects import Body
+from veil.wire.placement.rounds import RenewReply
 from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.long
@@ -55,6 +58,19 @@ def test_an_evicted_one_is_placed_again_unless_it_has_begun(has_begun):
     world.perform(holder, holder.core.holdings.evict(key, at_once=True))
     world.until(lambda: leaves(world) - before or ("Failed", reasons.NODE_LOST) in shown(world, key), within_s=300)
     assert bool(leaves(world)) != has_begun
+
+
+@pytest.mark.parametrize(("once", "state"), [(True, "bound"), (False, "superseded")])
+def test_a_finished_pod_with_once_keeps_its_binding_and_so_its_logs(once, state):
+    world = SuccessionWorld(nodes=5)
+    steering = Steering(once=True, parallelism=1, ended=(1, 1, "AllSucceeded", 9))
+    world.settle(workload := world.anchor("task", 1, fields={"steering": steering}))
+    ((key, (number, _)),) = world.places(workload).items()
+    holdings = world.nodes[number].core.holdings
+    holdings._put(key, replace(holdings.get(key), template=encode(Body(spec={"template": {"once": once}}))))
+    for node in world.nodes:
+        holdings.on_renew_reply(key, node.peer, RenewReply(keep=False, reason=reasons.RETIRED))
+    assert holdings.get(key).state == state
 
 
 def test_a_success_outlasts_its_node():
