@@ -159,19 +159,21 @@ def test_pods_and_services_reach_each_other(clusters: ClusterPair, namespace: st
     assert clusters.find(PODS, stand_in_name(second.pod), namespace) is None
 
 
-@pytest.mark.parametrize("restart", ["Never", "Always"], ids=["task", "placed"])
-def test_a_program_connects_as_its_first_act(clusters: ClusterPair, namespace: str, start: Start, restart: str) -> None:
+@pytest.mark.parametrize("is_task", [True, False], ids=["task", "placed"])
+def test_a_program_connects_as_its_first_act(clusters: ClusterPair, namespace: str, start: Start, is_task: bool) -> None:
     [near] = start("near")
     (listener := near.socket()).bind(("0.0.0.0", 80))
     listener.listen()
     listener.settimeout(4 * WAIT_S)
-    clusters.apply(namespace, a_pod("far", f"hostname -i | nc {near.address} 80; {STAY}", restartPolicy=restart))
+    pod = a_pod("far", f"hostname -i | nc {near.address} 80; {STAY}", restartPolicy="Never")
+    pod["spec"]["containers"][0]["resources"] = {"limits": {"memory": "32Mi" if is_task else "1025Mi"}}  # a slot has 1Gi
+    clusters.apply(namespace, pod)
     connection, (client, _) = listener.accept()
     with connection:
         assert connection.recv(99).decode().strip() == client == clusters.wait_pod(namespace, "far")["status"]["podIP"]
     name = remote_name(clusters.find(PODS, "far", namespace)["metadata"]["uid"])
     [workload] = [one for one in clusters.in_veil(WORKLOADS) if one["metadata"]["name"] == name]
-    assert ("taskPool" in workload["status"]) == (restart == "Never")
+    assert ("taskPool" in workload["status"]) == is_task
 
 
 def test_other_namespaces_and_nodes_are_closed(clusters: ClusterPair, start: Start) -> None:
