@@ -26,7 +26,7 @@ NODE_LABEL = "veil.dev/virtual-node"
 DRIVER = "virtual-node.veil.dev"
 """The provisioner of the StorageClass, and the driver of its PersistentVolumes."""
 
-POOL_LABEL = f"{DRIVER}/pool"
+POOL_LABEL = "pool"
 """This label, the only one of a remote Pod, names the TaskPool that may run it."""
 
 REMOTE_PREFIX = "k-"

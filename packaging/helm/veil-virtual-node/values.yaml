@@ -21,7 +21,7 @@ budget:
 
 # The namespaces whose Pods may run in Veil. They have to exist; "*" stands for all others.
 #   research:
-#     hosts: ["0x7099…79C8"]  # the organisations that may run them, and read their Secrets; or `any`
+#     hosts: ["0x7099…79C8"]  # up to 4 organisations that may run them, and read their Secrets; or `any`
 #     apiAccounts: [argo]     # the service accounts whose Pods may use this cluster's API; or ["*"]
 namespaces: {}
 

@@ -55,7 +55,7 @@ def _is_without_host_network(policy: Any, pod: Obj) -> bool:
 
 
 NEEDS_KUBERNETES = (
-    "run the program that needs it in your own Kubernetes, which can drive Veil by a kubeconfig, or join Veil as a node"
+    "run the program that needs it in your own Kubernetes, which can drive Veil by a kubeconfig, or have Veil as a node"
 )
 """The way out for what needs the whole API of Kubernetes."""
 

@@ -32,6 +32,8 @@ def selects(pool: Shape, labels: Obj, spec: Obj) -> bool:
     """True if the pool is meant for a Workload. Every home node has to see what a CronJob or a GitSource has made."""
     if not is_to_end(spec) or spec.get("trial") or LABEL_CRONJOB in labels or OWNER in labels:
         return False
+    if spec["template"].get("restartPolicy", "Always") == "Always":  # a server with `once` ends only with its node
+        return False
     return by_labels(pool.spec["template"][POOL]["selector"])(labels | spec["template"].get("metadata", {}).get("labels", {}))
 
 

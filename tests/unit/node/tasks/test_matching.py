@@ -1,8 +1,8 @@
-"""A task runs in a pool only if it trusts every organisation that may hold a slot."""
+"""Which Pods a pool runs."""
 
 import pytest
 
-from veil.node.tasks.matching import Shape, obstacle
+from veil.node.tasks.matching import Shape, obstacle, selects
 
 A, B = "0x" + "ab" * 20, "0x" + "cd" * 20
 
@@ -17,3 +17,10 @@ def shape(organisations: list[str]) -> Shape:
 )
 def test_organisations_count_as_sets_of_accounts(of_pool: list[str], of_task: list[str], fits: bool) -> None:
     assert (not obstacle(shape(of_pool), shape(of_task))) == fits
+
+
+@pytest.mark.parametrize("policy", ["Always", "OnFailure"])
+def test_a_server_is_no_task_also_with_once(policy: str) -> None:
+    pool = shape([])
+    pool.spec["template"]["taskPool"] = {"selector": ""}
+    assert selects(pool, {}, {"template": {"once": True, "restartPolicy": policy}}) == (policy != "Always")

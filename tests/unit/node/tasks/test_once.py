@@ -22,7 +22,7 @@ pytestmark = pytest.mark.looptime
 async def running(world: PoolWorld, command: str = "serve", **more: Any) -> SlotHost:
     await world.pool()
     host = await world.place()
-    await world.pod("a", command, once=True, restartPolicy="Always", **more)
+    await world.pod("a", command, once=True, restartPolicy="OnFailure", **more)
     await world.until("Running")
     return host
 
