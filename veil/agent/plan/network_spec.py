@@ -118,9 +118,9 @@ def _uplink_of(template: Mapping[str, Any]) -> Uplink | None:
 
 
 def aliases_of(template: Mapping[str, Any]) -> str:
-    """Returns ``hostAliases`` as lines of a hosts file. Raises KeyError, ValueError."""
+    """Returns ``hostAliases`` as lines of a hosts file, with the tabs that a kubelet writes. Raises KeyError, ValueError."""
     given = template.get("hostAliases") or ()
-    return "".join(host_line(str(one["ip"]), *map(str, one["hostnames"])) for one in given)
+    return "".join(host_line(str(one["ip"]), *map(str, one["hostnames"])) for one in given).replace(" ", "\t")
 
 
 def _mapping(port: Mapping[str, Any]) -> PortMapping:

@@ -228,7 +228,7 @@ async def test_names_that_its_template_gives_stay_when_neighbours_come(host: Any
     alone = host.instance(2, hostAliases=aliases)
     host.want(own, alone, listening(host, 3))
     await host.until(lambda: len(host.running()) == 3)
-    line = "192.0.2.7\tdb db.example\n"
+    line = "192.0.2.7\tdb\tdb.example\n"
     assert (home(host) / "hosts").read_text().endswith(line)
     assert "w3-1-0" in hosts(host)
     assert (home(host) / "resolv.conf").read_text().endswith("a.example\n")
