@@ -20,6 +20,9 @@ PAGE = CHECKOUT / "docs/reference/virtual-node.md"
 LOGS = CHECKOUT / ".artifacts/conformance"
 TAINT = "node-role.kubernetes.io/control-plane"
 GROUP_DEADLINE_S = 1500
+POOL = {"slot": {"cpu": "250m", "memory": "1Gi"}, "maxSlots": 1}
+"""A host with two cores then has room for the largest Pod, which needs 1250m."""
+
 AT_ONCE = 4
 WAITING = re.compile(r"\*not\* be restarted|monotonically|never be ready|\[Slow\]|Ephemeral Containers|KubeletManagedEtcHosts")
 """These tests wait for minutes. They all begin at once, beside the others."""
@@ -56,7 +59,7 @@ def _only_worker(clusters: ClusterPair) -> Iterator[None]:
     """The real node accepts only the virtual node and its stand-ins meanwhile."""
     clusters.kubectl("taint", "node", REAL_NODE, f"{TAINT}:NoSchedule", "--overwrite")
     try:
-        clusters.install({"taint": False, "tolerations": [{"key": TAINT, "operator": "Exists"}]})
+        clusters.install({"taint": False, "tolerations": [{"key": TAINT, "operator": "Exists"}], "pool": POOL})
         yield
     finally:
         clusters.kubectl("taint", "node", REAL_NODE, f"{TAINT}-")

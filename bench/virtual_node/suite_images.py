@@ -17,7 +17,9 @@ _WEB_SERVER = ["sh", "-c", "trap 'exit 0' TERM; echo 'It works!' >/tmp/index.htm
 
 def suite_images() -> Iterator[tuple[str, Path]]:
     """Yields each image's name and its archive, which lasts until the next one."""
-    small = layer_with({"/pause": BUILT / "pause", "/bin/printenv": Path("/usr/bin/printenv")})
+    # Debian's busybox drops variables with names such as `data-1`, which tests expect from `sh -c env`. Bash passes them on.
+    # Another test expects busybox's own words from `/bin/sh`.
+    small = layer_with({"/pause": BUILT / "pause", "/usr/local/bin/sh": Path("/bin/bash")})
     agnhost = {f"/{name}": BUILT / name for name in ("agnhost", "localhost.crt", "localhost.key")} | {"/bin/curl": CURL}
     own_layers = {
         "e2e-test-images/agnhost:2.56": layer_with(agnhost, links={"/agnhost-2": "agnhost"}),
@@ -25,7 +27,7 @@ def suite_images() -> Iterator[tuple[str, Path]]:
     }
     configs: dict[str, Obj] = {
         "e2e-test-images/agnhost:2.56": {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]},
-        "e2e-test-images/busybox:1.37.0-1": {"Cmd": ["sh"]},
+        "e2e-test-images/busybox:1.37.0-1": {"Cmd": ["sh"], "Env": ["PATH=/usr/local/bin:/bin"]},
         "e2e-test-images/httpd:2.4.38-4": {"Cmd": _WEB_SERVER},
         "e2e-test-images/nginx:1.14-4": {"Cmd": _WEB_SERVER},
         "e2e-test-images/nonewprivs:1.3": {"Cmd": ["nnp"]},
