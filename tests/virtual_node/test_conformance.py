@@ -11,10 +11,10 @@ pytestmark = pytest.mark.skipif(bool(unrunnable()), reason=str(unrunnable()))
 
 FEW = (
     "Downward API should provide pod name, namespace and IP address as env vars",
-    "Secrets should be consumable from pods in env vars",
+    "Secrets should be consumable via the environment",
     "should invoke init containers on a RestartNever pod",
     "Pods should support remote command execution over websockets",
-    "Pods should be submitted and removed",
+    "should support sysctls",
     "should execute poststart exec hook properly",
 )
 

@@ -4,7 +4,7 @@ from tests.unit.virtual_node.bound_pods import UID, bound_pod, reported
 from veil.types import Obj
 from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.kubelet.metrics import UseCounters
-from veil.virtual_node.pods.status import StatusDraft, condition, holds
+from veil.virtual_node.pods.status import StatusDraft, condition, holds, started_containers
 
 RUNNING = reported("Running", {"running": {"startedAt": "1970-01-01T00:01:40Z"}}, restarts=2)
 
@@ -27,6 +27,11 @@ def test_a_home_node_that_knows_less_takes_only_readiness_back() -> None:
         2,
         False,
     )
+
+
+def test_a_container_that_ends_without_a_run_has_not_started() -> None:
+    assert started_containers(after(bound_pod(), RUNNING)) == {bound_pod()["spec"]["containers"][0]["name"]}
+    assert not started_containers(after(bound_pod(), {"phase": "Failed", "reason": "NodeLost"}))
 
 
 def test_only_the_first_readiness_waits_for_the_network() -> None:

@@ -16,7 +16,16 @@ from veil.virtual_node.cluster import OwnKubernetes, delete_object
 from veil.virtual_node.kinds import REMOTE_PREFIX, remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork, StandInLost, StandIns
 from veil.virtual_node.pods.pools import pool_labels, why_no_slot
-from veil.virtual_node.pods.status import DEADLINE, STOPPING, SUBMITTED, StatusDraft, cause_of, has_ended, holds
+from veil.virtual_node.pods.status import (
+    DEADLINE,
+    STOPPING,
+    SUBMITTED,
+    StatusDraft,
+    cause_of,
+    has_ended,
+    holds,
+    started_containers,
+)
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit, closed, joins_network, unhonoured
@@ -209,6 +218,8 @@ class RemotePods:
                 await self._cluster.client.update(PODS, new, subresource="status")
         except (Conflict, NotFound):
             return False
+        for name in sorted(started_containers(new) - started_containers(pod)):
+            await self._cluster.report(pod, "Started", f"Started container {name}", normal=True)
         return True
 
     def _age_s(self, pod: Obj) -> float:

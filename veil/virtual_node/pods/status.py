@@ -40,6 +40,13 @@ def cause_of(obj: Obj) -> str:
     return ": ".join(filter(None, map(obj.get("status", {}).get, ("reason", "message"))))
 
 
+def started_containers(pod: Obj) -> set[str]:
+    """Returns the names of those that run or have run."""
+    containers = (one for name in _LISTS.values() for one in pod["status"].get(name, ()))
+    states = ((one["name"], state) for one in containers for key in ("state", "lastState") for state in one.get(key, {}).values())
+    return {name for name, state in states if state.get("startedAt")}
+
+
 class StatusDraft:
     """Changes a copy of a Pod's status at the time ``now``. It keeps what others have written there."""
 
