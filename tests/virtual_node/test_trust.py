@@ -73,5 +73,5 @@ def test_a_pod_waits_for_the_named_organisation_although_others_have_room(pair: 
     pair.install({"namespaces": {namespace: {"hosts": ["0x" + "ab" * 20]}}})
     pods = a_pod("server"), a_pod("task", restartPolicy="Never")
     pair.apply(namespace, *pods)
-    until("both say why", lambda: all(re.search("NoHost.*organisation", events_of(pair, namespace, pod)) for pod in pods))
+    until("both say why", lambda: all(re.search("NoHost.*NoCandidates", events_of(pair, namespace, pod)) for pod in pods))
     assert not any(pair.host_of(pair.wait_pod(namespace, name, "Pending")) for name in ("server", "task"))

@@ -286,7 +286,7 @@ class StandIns:
             cut = {uid: one.junction for uid, one in self._served.items() if not one.junction.is_linked}
             for uid in before & cut.keys():
                 why = cut[uid].problem if cut[uid].has_stand_in else "its stand-in does not reach the virtual node"
-                if why and "containerStatuses" in pods[uid].get("status", {}):
+                if why and _has_running_container(pods[uid]):
                     await self._cluster.report(pods[uid], "NetworkNotReady", f"the Pod has no network: {why}")
             before = set(cut)
 
@@ -349,6 +349,13 @@ class StandIns:
 
 def _pod_of(obj: Obj) -> str:
     return str(obj["metadata"].get("labels", {}).get(STAND_IN, ""))
+
+
+def _has_running_container(pod: Obj) -> bool:
+    status = pod.get("status", {})
+    return any(
+        "running" in one["state"] for kind in ("initContainerStatuses", "containerStatuses") for one in status.get(kind, ())
+    )
 
 
 def _is_true(pod: Obj, condition: str) -> bool:
