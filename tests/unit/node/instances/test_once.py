@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.node.instances.bindings import FIRST, binding
-from tests.unit.node.instances.test_reports import RUNNING, bound, first, no, yes
+from tests.unit.node.instances.reported import RUNNING, bound, first, no, yes
 from tests.unit.node.world import HELLO, TEMPLATE, World
 from veil.api.kubernetes.pods import identity
 from veil.node.instances.once import UNDOUBTED_MAX_S

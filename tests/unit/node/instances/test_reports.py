@@ -9,6 +9,7 @@ import pytest
 
 from tests.doubles.clocks import HandClock, LoopClock
 from tests.unit.node.instances.bindings import FIRST, binding
+from tests.unit.node.instances.reported import RUNNING, bound, first, no, yes
 from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, World
 from veil.api.kinds import WORKLOAD
 from veil.api.kubernetes.pods import identity
@@ -31,39 +32,15 @@ from veil.rollout.pod_identity import changed, ended
 from veil.rollout.status import workload_status
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow
-from veil.types import Address, Obj, ObjectId, ReplicaKey
+from veil.types import Address, ObjectId, ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.objects import Body, object_id
 from veil.wire.peers.containers import ContainerReport
-from veil.wire.placement.rounds import Bound, Countersigned, InstanceStatus, Leaf
+from veil.wire.placement.rounds import Countersigned, InstanceStatus
 
 pytestmark = pytest.mark.looptime
 
 SILENT_S = SILENT_RENEWALS * LAN.renew_s
-RUNNING = InstanceStatus(phase="Running", ready=True, restarts=2, started_s=1_700_000_000, observed_s=1_700_000_005)
-
-
-def yes(of: ObjectId) -> bool:
-    return True
-
-
-def no(of: ObjectId) -> bool:
-    return False
-
-
-def bound(peer: bytes) -> Bound:
-    leaf = Leaf(
-        salt=b"s" * 32,
-        object_id=HELLO,
-        generation=1,
-        replica=0,
-        round=b"r" * 16,
-        epoch=1,
-        transcript=b"t" * 32,
-        peer=peer,
-        checked=True,
-    )
-    return Bound(leaf=leaf, shard=3, sequence=7, root=b"o" * 32, proof=())
 
 
 @pytest.fixture
@@ -77,10 +54,6 @@ async def world() -> World:
 
 def instances(world: World) -> list[str]:
     return [obj["metadata"]["name"] for obj in world.store.list("Instance")]
-
-
-def first(world: World) -> Obj:
-    return world.store.get("Instance", "default", "hello-1-0")
 
 
 async def test_every_home_node_sees_another_pod_when_a_replica_begins_anew(world: World) -> None:
