@@ -15,8 +15,9 @@ from statistics import median
 from bench.virtual_node.clusters import NODE, ClusterPair, a_pod, cluster_pair, is_ready, unavailable
 from bench.virtual_node.machines import REAL_NODE
 from tests.kubernetes.stories.waiting import DEADLINE_S, until
-from veil.client.kinds import PODS
+from veil.client.kinds import PODS, WORKLOADS
 from veil.types import Obj
+from veil.virtual_node.kinds import remote_name
 
 LATER_MAX_S = 1.5
 POOL = {"enabled": True, "slot": {"cpu": "500m", "memory": "512Mi"}, "minSlots": 1, "maxSlots": 1}
@@ -33,6 +34,8 @@ def start_s(clusters: ClusterPair, namespace: str, pod: Obj, node: str) -> float
         ready = next(change.object for change in changes if is_ready(change.object))
         taken_s = time.monotonic() - began_s
         assert ready["spec"]["nodeName"] == node
+        tasks = {one["metadata"]["name"] for one in clusters.in_veil(WORKLOADS) if "taskPool" in one.get("status", {})}
+        assert (remote_name(ready["metadata"]["uid"]) in tasks) == (node == NODE and pod["spec"]["restartPolicy"] == "Never")
         api.delete(PODS, name, namespace)
         until(f"{name} is gone", lambda: not api.list(PODS, namespace)["items"])
     return taken_s

@@ -22,6 +22,7 @@ from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, PODS, Resource
 from veil.errors import NodeUnavailable
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.types import Obj
+from veil.virtual_node.kinds import remote_name
 
 KEPT = "VEIL_TEST_CLUSTERS"
 """Names the folder of `python -m bench.virtual_node.up`."""
@@ -138,7 +139,7 @@ class ClusterPair:
 
     def host_of(self, pod: Obj) -> str | None:
         """Returns the machine that has a Pod of Kubernetes, as the home node says."""
-        name = f"k-{pod['metadata']['uid'].replace('-', '')}"
+        name = remote_name(pod["metadata"]["uid"])
         return next((one["spec"].get("nodeName") for one in self.in_veil() if one["metadata"]["name"] == name), None)
 
     # the chart
