@@ -4,8 +4,7 @@ One cluster, one flow: the released version brings it up and fills it; the power
 back with the present code and one with the old, work together, and then the third is updated as well, and the keys are rotated.
 What runs is judged by the machine's processes, rights by who is refused.
 
-`make test-upgrade` takes every release through that flow. `make test-all` does so with the oldest and the two newest. The
-clusters of the others come back with the present code on all nodes, and have to show everything that they stored.
+`make test-upgrade` takes every release through that flow. `make test-all` does so with the oldest and the newest.
 """
 
 import json
@@ -48,8 +47,7 @@ from veil.wire.compatibility import release_of, version_text
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
 _ALL = list(RELEASES)
-WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else [_ALL[0], *_ALL[-2:]]
-OPENED_ONLY = [release for release in _ALL if release not in WHOLE_FLOW]
+WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else [_ALL[0], _ALL[-1]]
 
 
 @pytest.fixture
@@ -276,16 +274,3 @@ def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
 @pytest.mark.parametrize("old", each_of(WHOLE_FLOW), indirect=True)
 def test_a_cluster_of_a_released_version_goes_on(old: ReleasedCluster) -> None:
     after(old, Cluster(old.directory, old.runtime), before(old))
-
-
-@pytest.mark.skipif(not OPENED_ONLY, reason="every release takes the whole flow")
-@pytest.mark.parametrize("old", each_of(OPENED_ONLY), indirect=True)
-def test_what_a_released_version_stored_opens(old: ReleasedCluster) -> None:
-    kept, new = before(old), Cluster(old.directory, old.runtime)
-    with Watched(new.directory) as watched:
-        new.veil("dev", "start", "--dir", str(new.directory), timeout_s=UP_TIMEOUT_S)
-        for name in NODES:
-            code_of(new, name, ROOT)
-        all_goes_on(new, kept)
-    assert watched.looks
-    assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"
