@@ -47,8 +47,11 @@ async def test_memory_load_and_processors_are_its_own(
         assert await said(runtime, "ls /proc/pressure") == "", "its own is in its cgroup"
         await runtime.stop("it", grace_s=0)
     await runtime.start("it")
-    await runtime.update("it", memory_bytes=96 << 20)
     assert runtime._own is not None
+    await said(runtime, "true")
+    runtime._own._loads.clear()
+    runtime._own.renew()  # it counts as idle from here on
+    await runtime.update("it", memory_bytes=96 << 20)
     runtime._own.renew()
     total, free, available = (await said(runtime, "head -n 3 /proc/meminfo")).split()[1::3]
     assert (total, 0 < int(free) <= int(available) < 98304) == ("98304", True)

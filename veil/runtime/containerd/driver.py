@@ -307,6 +307,8 @@ class ContainerdRuntime:
             changed = resources(cpu_milli, memory_bytes, pids)
             if await self._tasks.get(id) is not None:
                 await self._tasks.update(id, changed)
+                if self._own is not None:
+                    self._own.note_new_limits(id)
             if cpu_milli:
                 await self._set_labels(record, {CPU_MILLI: str(cpu_milli)})
                 if self._own is not None:

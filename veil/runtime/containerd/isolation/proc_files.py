@@ -91,6 +91,7 @@ class OwnMachines:
         self._home = home
         self._parent = parent
         self._loads: dict[str, Load] = {}
+        self._resized: set[str] = set()
 
     async def keep_up(self) -> None:
         """Renews the files again and again; never ends by itself."""
@@ -124,6 +125,10 @@ class OwnMachines:
         self._write(id, "stat", stat(Load(cpu_s=0.0, at_s=0.0), 1, count))
         self._write(id, "online", _machines("online") if count >= processors(0) else f"0-{count - 1}\n" if count > 1 else "0\n")
 
+    def note_new_limits(self, id: str) -> None:
+        """Has the next renewal write a container's files, even if it is idle."""
+        self._resized.add(id)
+
     def renew(self) -> None:
         """Writes what has changed since, for all containers that run. One that did nothing has changed nothing."""
         names = [path.name for path in self._home.iterdir()] if self._home.is_dir() else []
@@ -142,7 +147,8 @@ class OwnMachines:
             return
         before, (cpu_s, kernel_s) = self._loads.get(id), used
         load = self._loads[id] = (before or Load(cpu_s=cpu_s, at_s=now_s)).later(cpu_s, now_s, kernel_s)
-        if before is None or not before.is_idle or before.cpu_s != cpu_s:
+        if before is None or not before.is_idle or before.cpu_s != cpu_s or id in self._resized:
+            self._resized.discard(id)
             tasks = _tasks(_roots(), group)
             self._write(id, "loadavg", loadavg(load, tasks), new=False)
             self._write(id, "meminfo", meminfo(memory_of(_roots(), group), machine), new=False)
@@ -151,6 +157,7 @@ class OwnMachines:
 
     def forget(self, id: str) -> None:
         """Removes a container's files. Nothing there = done."""
+        self._resized.discard(id)
         shutil.rmtree(self._home / id, ignore_errors=True)
 
     def _write(self, id: str, name: str, text: str, *, new: bool = True) -> None:
