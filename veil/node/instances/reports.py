@@ -349,15 +349,15 @@ class InstanceReports:
             if (pod := self._once_pod(obj)) is not None:
                 self._lose_once(obj, pod, now_s - known[key])
                 continue
-            if coordinates(of):
-                continue
             silent_s = now_s - known[key]
-            if silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]):
+            if coordinates(of):
+                if silent_s > self._lease_s and self._is_stranded(of, obj):
+                    self._show_lost(obj, of)
+            elif silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]):
                 self._store.delete("Instance", *key)
                 self._note(of, one, None)
             elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}) and not self._is_final(of, obj):
-                lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
-                self._show(obj, of, lost, None)
+                self._show_lost(obj, of)
             elif silent_s > self._silent_s and "placement" not in obj.get("status", {}) and hears(of):
                 unplaced.add(of)
         for of in unplaced:
@@ -366,6 +366,15 @@ class InstanceReports:
             self._note(of, one, None)
         self._heard_s = known
         self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
+
+    def _show_lost(self, live: Obj, of: ObjectId) -> None:
+        lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
+        self._show(live, of, lost, None)
+
+    def _is_stranded(self, of: ObjectId, instance: Obj) -> bool:
+        """True if its node has ended it unasked, and no round places it again. The controller leaves what is Terminating."""
+        is_ending = instance.get("status", {}).get("phase") == TERMINATING and "deletionTimestamp" not in instance["metadata"]
+        return is_ending and not self._is_asked_for(of, instance["spec"])
 
     def _is_final(self, of: ObjectId, instance: Obj) -> bool:
         """True for an end that no other run can follow."""

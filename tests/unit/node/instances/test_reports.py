@@ -27,12 +27,13 @@ from veil.node.instances.replicas import (
 )
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
 from veil.placement.settings import LAN
-from veil.rollout.instance import STOPPED, new_instance
+from veil.rollout.instance import STOPPED, new_instance, seen
+from veil.rollout.plan import next_step
 from veil.rollout.pod_identity import changed, ended
 from veil.rollout.status import workload_status
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow
-from veil.types import Address, ObjectId, ReplicaKey
+from veil.types import Address, Generation, ObjectId, ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.objects import Body, object_id
 from veil.wire.peers.containers import ContainerReport
@@ -215,6 +216,28 @@ async def test_a_replica_that_nobody_asks_for_or_speaks_of_is_forgotten(world: W
     assert instances(world) == ["hello-1-0", "hello-1-1"], "where it is coordinated, the controllers decide"
     world.reports.drop_unheard(no, yes)
     assert instances(world) == ["hello-1-0"], "the other one is asked for: it is being placed anew"
+
+
+@pytest.mark.parametrize(("generation", "replicas"), [(2, 2), (1, 1)], ids=["old template", "high number"])
+async def test_a_rollout_does_not_wait_for_a_replica_that_another_coordinator_has_ended(
+    world: World, generation: int, replicas: int
+) -> None:
+    """A coordinator that was cut off still has its object. A replica that restarts in place is Terminating too, and stays."""
+
+    def removed() -> tuple[str, ...]:
+        world.reports.drop_unheard(yes, yes)
+        return next_step(*seen(world.store.get("Workload", "default", "hello"), world.store.list("Instance"), 0)).remove
+
+    await world.workload(generation=generation, replicas=replicas)
+    await world.reader.sync()
+    for replica in range(replicas):
+        world.reports.report(HELLO, Generation(generation), replica, RUNNING, bound(world.other.peer_id))
+    for _ in range(3):
+        world.reports.report(HELLO, FIRST, 1, InstanceStatus(phase="Terminating"), bound(world.other.peer_id))
+        await asyncio.sleep(LAN.lease_s - 1)
+        assert removed() == (), "its node still reports it"
+    await asyncio.sleep(2)
+    assert removed() == ("hello-1-1",)
 
 
 @pytest.mark.parametrize(("running", "shown"), [((1, 2), (1, 2)), ((2,), (0, 2))])
