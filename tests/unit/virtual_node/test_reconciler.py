@@ -87,12 +87,13 @@ async def test_a_pod_whose_remote_pod_is_gone_fails_and_gets_no_other() -> None:
     assert (sides.status["phase"], sides.status["reason"], len(sides.veil.created)) == ("Failed", "RemotePodLost", 1)
 
 
-async def test_a_deleted_pod_stays_until_its_host_has_ended_it() -> None:
+@pytest.mark.parametrize(("grace_s", "remote_grace_s"), [(7, 7), (0, 1)])
+async def test_a_deleted_pod_stays_until_its_host_has_ended_it(grace_s: int, remote_grace_s: int) -> None:
     sides = Sides()
     await sides.start()
-    sides.kubernetes.terminate("web", 7)
+    sides.kubernetes.terminate("web", grace_s)
     async with sides.virtual_node():
-        assert (sides.status["phase"], sides.remote_grace_s) == ("Running", 7)
+        assert (sides.status["phase"], sides.remote_grace_s) == ("Running", remote_grace_s)
         sides.veil.drop(REMOTE)
     assert not sides.kubernetes.objects
 

@@ -137,3 +137,15 @@ def test_a_pool_keeps_its_name_only_while_its_slots_can_stay() -> None:
 
     assert names() == names(("0xB", "0xa"), most=5)
     assert len(names() | names(cpu=2) | names(("0xa",))) == 3
+
+
+async def test_a_remote_pod_runs_once_and_only_at_the_named_organisations() -> None:
+    pod, opened = bound_pod(), OpenedNamespace(("0x" + "a" * 40, "0x" + "b" * 40))
+    remote = remote_pod(pod, await gather(cast(ApiClient, FaultyApi()), pod, admit(pod, SETTINGS)), NETWORK, opened, SETTINGS)
+    assert remote["spec"]["once"] is True
+    assert remote["metadata"]["annotations"] == {"veil.dev/organisations": f"0x{'a' * 40},0x{'b' * 40}"}
+
+
+async def test_a_host_finds_no_reference_in_the_value_of_a_secret() -> None:
+    remote = await translated(bound_pod({"env": [{"name": "A", "value": "wrong"}, from_secret("shared", "key")]}))
+    assert {"name": "KEY", "value": "$$(A)"} in remote["spec"]["containers"][0]["env"]
