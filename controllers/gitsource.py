@@ -34,7 +34,7 @@ from veil.loops import Backoff, jittered
 from veil.manifest.values.duration import parse_duration
 from veil.manifest.withheld import withheld_from
 from veil.setting_values import hosts, paths
-from veil.types import Random, SystemRandom, rfc3339
+from veil.types import Random, SystemRandom, metadata_of, rfc3339
 from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
@@ -78,7 +78,7 @@ class GitSourceController:
 
         Metadata counts too: it raises the generation, which the conditions have to follow.
         """
-        key, metadata = _key_of(source), source["metadata"]
+        key, metadata = _key_of(source), metadata_of(source)
         counted = ("uid", "deletionTimestamp", "labels", "annotations", "finalizers", "ownerReferences")
         facts = (*(metadata.get(name) or None for name in counted), source.get("spec"))
         if key in self._followed and self._followed[key].facts == facts:

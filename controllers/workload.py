@@ -23,6 +23,7 @@ from veil.rollout.instance import desired_of, new_instance, observed_of, seen, s
 from veil.rollout.names import LABEL_WORKLOAD
 from veil.rollout.plan import is_steady, next_step
 from veil.rollout.state import TERMINATING
+from veil.types import metadata_of
 from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
@@ -82,7 +83,7 @@ class WorkloadController:
 
     def workload_changed(self, obj: Obj, *, gone: bool) -> None:
         """Takes an event of a Workload."""
-        key, metadata = _key_of(obj), obj["metadata"]
+        key, metadata = _key_of(obj), metadata_of(obj)
         facts = (metadata.get("uid"), metadata.get("generation"), "deletionTimestamp" in metadata, desired_of(obj))
         if gone:
             self._deleted.add(key)

@@ -10,7 +10,7 @@ import re
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, fields
-from typing import Any, NamedTuple, NewType, Protocol
+from typing import Any, NamedTuple, NewType, Protocol, TypedDict
 
 PeerId = NewType("PeerId", bytes)
 """A node: its raw Ed25519 public key (32 bytes), the same value as the registry's ``bytes32 peerID``."""
@@ -48,6 +48,32 @@ Term = NewType("Term", int)
 
 Obj = dict[str, Any]
 """An object as the API serves it, in its JSON form. What the store hands out is shared: copy before you change anything in it."""
+
+
+class ObjectMeta(TypedDict, total=False):
+    """Describes an object's ``metadata``, as Kubernetes names it. Times are RFC 3339."""
+
+    name: str
+    generateName: str
+    namespace: str
+    uid: str
+    generation: int
+    resourceVersion: str
+    creationTimestamp: str
+    deletionTimestamp: str
+    deletionGracePeriodSeconds: int
+    labels: dict[str, str]
+    annotations: dict[str, str]
+    finalizers: list[str]
+    ownerReferences: list[Obj]
+    managedFields: list[Obj]
+
+
+def metadata_of(obj: Obj) -> ObjectMeta:
+    """Returns the metadata of a valid object itself, not a copy."""
+    metadata: ObjectMeta = obj["metadata"]
+    return metadata
+
 
 SHARDS = 16
 DIGEST_BYTES = 32

@@ -6,7 +6,7 @@ from veil.access.table import READERS, REQUESTS, Content, Extent, Party, content
 from veil.chain.records import Right
 from veil.errors import Forbidden
 from veil.store.projection import Projection
-from veil.types import Address, NamespaceId, Obj, PeerId, namespace_object_id
+from veil.types import Address, NamespaceId, Obj, PeerId, metadata_of, namespace_object_id
 from veil.wire.objects import KINDS, namespace_id
 
 _HINT = "ask one of the namespace's home nodes (homePeers), or ask its owner for the right to view it"
@@ -74,7 +74,7 @@ class Access:
 
     def sees(self, account: Address, obj: Obj) -> bool:
         """Whether ``account`` may read an object that this node stores."""
-        metadata = obj["metadata"]
+        metadata = metadata_of(obj)
         name = metadata["name"] if obj["kind"] == "Namespace" else metadata.get("namespace", "")
         is_viewer = bool(name) and self.may_view(account, namespace_id(name))
         return reads((Party.READER, Party.VIEWER) if is_viewer else (Party.READER,), content_of(obj))

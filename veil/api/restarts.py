@@ -17,7 +17,7 @@ from veil.manifest.kubernetes.task_pools import is_task
 from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended, is_of_once
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, rfc3339
+from veil.types import Clock, Obj, metadata_of, rfc3339
 
 log = logging.getLogger(__name__)
 
@@ -84,7 +84,7 @@ class PodRestarts:
 
     def _annotate(self, instance: Obj, change: Callable[[Obj], dict[str, str | None]]) -> None:
         """As it is by now, if it is still there."""
-        metadata = instance["metadata"]
+        metadata = metadata_of(instance)
         live = self._store.find("Instance", metadata["namespace"], metadata["name"])
         if live is None or live["metadata"]["uid"] != metadata["uid"]:
             return

@@ -1,7 +1,7 @@
 """The verbs do to the store what a request asks for: get, list, create, update, patch, delete, with Kubernetes' rules and without
 HTTP.
 
-Spec, labels, annotations, finalizers and owner references of chain-held kinds go through the
+Spec, labels, annotations, finalizers and owner references of chain-held kinds, and a cordon, go through the
 :class:`~veil.api.ports.ObjectWriter`. Field managers and status are this node's own and go straight into the store; what was
 applied from a GitSource is the one part of a status that is anchored.
 """

@@ -4,11 +4,10 @@ from collections.abc import Iterator, Mapping
 
 from veil.autoscaling.decision import ABLE, ACTIVE, ScalingDecision, ScalingVerdict
 from veil.errors import VeilError
+from veil.manifest.values.conditions import conditions_of, new_condition
 from veil.types import Obj, rfc3339
 
 RESCALED = "SucceededRescale"
-
-_STATES = {True: "True", False: "False", None: "Unknown"}
 
 
 def rescaled(decision: ScalingDecision) -> ScalingVerdict:
@@ -24,16 +23,9 @@ def not_rescaled(error: VeilError) -> ScalingVerdict:
 def status_of(autoscaler: Obj, verdicts: Mapping[str, ScalingVerdict], fields: Obj, now_s: float) -> Obj:
     """Returns the status with these conditions and ``fields``. Of the one before only times remain: old figures would mislead."""
     before, now = autoscaler.get("status") or {}, rfc3339(now_s)
-    since = {(one["type"], one["status"]): one.get("lastTransitionTime") for one in before.get("conditions", ())}
+    known = conditions_of(autoscaler)
     conditions = [
-        {
-            "type": name,
-            "status": _STATES[one.holds],
-            "reason": one.reason,
-            "message": one.message,
-            "lastTransitionTime": since.get((name, _STATES[one.holds])) or now,
-        }
-        for name, one in verdicts.items()
+        new_condition(kind, one.holds, one.reason, one.message, before=known, now=now) for kind, one in verdicts.items()
     ]
     kept = {"lastScaleTime": before["lastScaleTime"]} if "lastScaleTime" in before else {}
     return {"observedGeneration": autoscaler["metadata"].get("generation", 0), **kept, **fields, "conditions": conditions}

@@ -11,7 +11,7 @@ from veil.client.kinds import GITSOURCES
 from veil.gitops.cluster import SyncApi
 from veil.gitops.finalizer import FINALIZER, with_finalizer
 from veil.gitops.reports import SyncReport
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 class Remover(Protocol):
@@ -52,6 +52,6 @@ class SourceDeletion:
         return True
 
     async def _set(self, source: Obj, finalizers: list[str] | None) -> None:
-        metadata = source["metadata"]
+        metadata = metadata_of(source)
         change: Obj = {"metadata": {"finalizers": finalizers or None}}
         await self._sources.patch(GITSOURCES, metadata["name"], change, metadata["namespace"])

@@ -5,7 +5,7 @@ is done. A person who takes it away ends the deletion at once, and what was appl
 """
 
 from veil.gitops.status import SyncState, conditions
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 FINALIZER = "veil.dev/applied-objects"
 BIT = 1
@@ -22,7 +22,7 @@ def is_held(spec: object) -> bool:
 
 def with_finalizer(source: Obj) -> Obj:
     """Returns the source with the finalizer that its spec asks for; once it is being deleted, with those that it has."""
-    metadata = source["metadata"]
+    metadata = metadata_of(source)
     if metadata.get("deletionTimestamp"):
         return source
     before = metadata.get("finalizers") or []
@@ -35,7 +35,7 @@ def with_finalizer(source: Obj) -> Obj:
 
 def terminating(source: Obj, now: str) -> Obj:
     """Returns the source as it is shown while its finalizer holds up its deletion, since ``now`` unless it says when."""
-    metadata, status = source["metadata"], source.get("status") or {}
+    metadata, status = metadata_of(source), source.get("status") or {}
     if metadata.get("deletionTimestamp") and FINALIZER in (metadata.get("finalizers") or ()):
         return source
     finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))

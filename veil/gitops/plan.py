@@ -18,7 +18,7 @@ from veil.gitops.retention import why_confirmed, why_kept
 from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.names import SUPPLIED
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 SEVERAL = 4
 """From so many objects on, removing most of them needs a confirmation."""
@@ -118,7 +118,7 @@ class SyncPlan:
 
 def whole(obj: Obj, source_uid: str, identity: Identity, live: Obj | None) -> Obj:
     """Returns the object to send: what the commit says, the source's mark, and of ``live`` only what is not Git's to say."""
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     labels = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
     annotations = merged(_annotations(obj), _annotations(live) if live else {})
     sent: Obj = {**obj, "metadata": {**metadata, "labels": labels, "annotations": annotations}}

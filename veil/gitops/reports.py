@@ -15,7 +15,7 @@ from veil.gitops.owner import Identity
 from veil.gitops.plan import Left
 from veil.gitops.status import SyncState, conditions, counted, digests_of, inventory_entries, inventory_of, listed, named
 from veil.gitops.unforeseen import foreseen
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 log = logging.getLogger(__name__)
 
@@ -161,7 +161,7 @@ class SyncReport:
 
     async def _note(self, reason: str, message: str, *, warning: bool = False) -> None:
         """Events are notes for people: one that cannot be written is missing, and nothing else."""
-        metadata, now = self._source["metadata"], self._now()
+        metadata, now = metadata_of(self._source), self._now()
         event: Obj = {
             "apiVersion": EVENTS.api_version,
             "kind": "Event",

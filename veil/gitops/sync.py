@@ -28,7 +28,7 @@ from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
 from veil.manifest.schemas import APPLIED_TOGETHER, identity_of
 from veil.manifest.withheld import withheld_from
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 log = logging.getLogger(__name__)
 
@@ -155,7 +155,7 @@ class Syncer(Generic[R]):
         self, source: Obj, wanted: Mapping[Identity, DescribedObject], resolved: R | None = None, *, is_new: bool = True
     ) -> SyncPlan:
         """Sources that this node cannot read yet count as others that cannot be read."""
-        metadata, inventory = source["metadata"], inventory_of(source)
+        metadata, inventory = metadata_of(source), inventory_of(source)
         live, readable = await self._live(source, (*wanted, *inventory))
         there = [obj for (kind, where, _), obj in live.items() if (kind, where) == (GITSOURCES.kind, metadata["namespace"])]
         others = {
@@ -194,7 +194,7 @@ class Syncer(Generic[R]):
         What it describes is left open when its server does not answer soon: no source waits long for another. To suspend it is
         the way out.
         """
-        metadata, describes = other["metadata"], None
+        metadata, describes = metadata_of(other), None
         try:
             async with asyncio.timeout(NEIGHBOUR_MAX_S):
                 describes = await self._reader.neighbour(other, source, resolved)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import ORIGIN, origin_of, places_of
 from veil.manifest.values.quantity import parse_bytes
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 
 STARTS_EMPTY = "veil.dev/starts-empty"
@@ -48,7 +48,7 @@ def claims_of(workload: Obj, replica: int) -> list[str]:
 
 def own_address(workload: Obj, volume: str, replica: int) -> ClaimAddress:
     """Returns the directory that a stored workload has for a replica's volume, unless the claim names another."""
-    metadata = workload["metadata"]
+    metadata = metadata_of(workload)
     return ClaimAddress(metadata["namespace"], metadata["name"], _uid(workload), volume, replica)
 
 
@@ -71,7 +71,7 @@ def _readings(workload: Obj, claim: str) -> Iterator[ClaimAddress]:
 
 def address_of(claim: Obj) -> ClaimAddress:
     """Returns the directory of a stored claim."""
-    metadata = claim["metadata"]
+    metadata = metadata_of(claim)
     return address_at(metadata["namespace"], metadata["name"], origin_of(claim, ORIGIN) or (_uid(claim), 0))
 
 

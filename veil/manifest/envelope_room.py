@@ -12,7 +12,7 @@ from veil.manifest.placement import rules_in, rules_of
 from veil.manifest.runtime_class import class_of
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.steering import steering_of
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX, TAG_BYTES
 from veil.wire.forms import write_envelope
 from veil.wire.objects import NAME_MAX_CHARS, Annex, Envelope
@@ -69,7 +69,7 @@ def require_released_room(obj: Obj) -> None:
 
 
 def _widest(obj: Obj) -> Envelope:
-    metadata, spec = obj["metadata"], obj.get("spec", {})
+    metadata, spec = metadata_of(obj), obj.get("spec", {})
     placement, steering = spec.get("placement", {}), Steering()
     if obj["kind"] == "Workload":
         record = WIDEST_RECORD if "parallelism" in spec else None

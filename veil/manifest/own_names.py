@@ -18,7 +18,7 @@ from veil.manifest.runtime_class import class_of
 from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.values.located import Path
 from veil.manifest.withheld import WITHHELD
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 PREFIX = "veil.dev/"
 
@@ -60,7 +60,7 @@ def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
 
 def _is_written_again(obj: Obj) -> bool:
     """True if the write may be an autoscaler's, a CronJob's run, or the record of a GitSource."""
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     is_known = _STORED in _part(metadata, "annotations") or cronjobs.LABEL_CRONJOB in _part(metadata, "labels")
     return obj["kind"] == "GitSource" or (obj["kind"] == "Workload" and is_known)
 

@@ -39,7 +39,7 @@ from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES
 from veil.store.writer import NODE
-from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, namespace_of, rfc3339
+from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, metadata_of, namespace_of, rfc3339
 from veil.wire.codec import Message, decode
 from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.images import EVERY_IMAGE, ImageList
@@ -157,7 +157,7 @@ class ChainReader:
 
     def _stored_changed(self, event: WatchEvent) -> None:
         """Other parts of the node store and delete objects too, ahead of the reader."""
-        kind, metadata = event.object["kind"], event.object["metadata"]
+        kind, metadata = event.object["kind"], metadata_of(event.object)
         if kind == "Namespace":
             self._lives_as_of = -1
         if not is_task(event.object) and (event.type != "MODIFIED" or is_task(event.before or {})):

@@ -5,7 +5,7 @@ A Revision is an object of this node alone. The API shows it as the ReplicaSet t
 
 from veil.rollout.instance import desired_of
 from veil.store.objects import ObjectStore
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 
 KIND = "Revision"
 
@@ -15,7 +15,7 @@ REVISIONS_KEPT = 10
 
 def keep(store: ObjectStore, workload: Obj) -> None:
     """Notes what ``workload`` runs now, unless that is noted already or not known here."""
-    metadata, generation = workload["metadata"], desired_of(workload).generation
+    metadata, generation = metadata_of(workload), desired_of(workload).generation
     name, namespace = f"{metadata['name']}-{generation}", metadata["namespace"]
     known = store.find(KIND, namespace, name)
     if "template" not in workload["spec"] or (known and known["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):

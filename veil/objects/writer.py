@@ -1,4 +1,4 @@
-"""Writes a valid object to the chain: seals it, stores its parts on other members, signs, and waits.
+"""Writes a valid object, or a node's cordon, to the chain: seals it, stores its parts on other members, signs, and waits.
 
 The order is what makes it safe. Contents are on another member before the chain names them. An update is anchored before its
 demand, because a demand that a refused update left behind would take the place of the one that still holds; a new object has
@@ -53,7 +53,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom
+from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom, metadata_of
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
@@ -301,7 +301,7 @@ class ChainWriter:
 
     def _show_with_record(self, written: Obj) -> None:
         """Stores a Workload ahead of the reader. Its caller would store the new spec with the old record, which starts a run."""
-        metadata = written["metadata"]
+        metadata = metadata_of(written)
         shown = self._store.find("Workload", metadata["namespace"], metadata["name"])
         if shown is not None and shown["metadata"]["generation"] < metadata["generation"]:
             self._store.put(written)
@@ -355,7 +355,7 @@ class ChainWriter:
 
         With ``waits`` the object first gets a finalizer, and so stays until :meth:`release`.
         """
-        metadata, kind, where = obj["metadata"], KINDS[obj["kind"]], _object_id(obj)
+        metadata, kind, where = metadata_of(obj), KINDS[obj["kind"]], _object_id(obj)
         name, namespace = metadata["name"], metadata.get("namespace", "")
         row = self._projection.object(kind, where)
         if row is None:
@@ -553,7 +553,7 @@ def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
 
 def _parts_of(obj: Obj) -> ObjectParts:
     """Returns only the parts that name a stored object."""
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     return ObjectParts(
         kind=obj["kind"], namespace=metadata.get("namespace", ""), name=metadata["name"], object_id=_object_id(obj)
     )

@@ -7,11 +7,12 @@ from datetime import datetime
 from veil.manifest.ending import RECORD, ended, is_to_end
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.values.conditions import find_condition
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
 from veil.rollout.pod_identity import ONCE, SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 PORT_TAKEN = "PortTaken"
 """An Instance has this reason when another one on its node publishes its port."""
@@ -54,7 +55,7 @@ def desired_of(workload: Obj) -> Desired:
 
     Its generation is that of the template, as the API annotates it; where nothing says so, the object's own.
     """
-    metadata, spec = workload["metadata"], workload.get("spec", {})
+    metadata, spec = metadata_of(workload), workload.get("spec", {})
     generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata["generation"]
     stops = bool(metadata.get("deletionTimestamp")) and RUNS_ON not in (metadata.get("annotations") or {})
     replicas = 0 if stops else int(spec.get("replicas", 1))
@@ -97,8 +98,7 @@ def settles_s(workload: Obj, instance: Obj) -> float:
 
 def _ready_since_s(instance: Obj) -> float:
     """Returns since when an Instance is ready; 0 where no condition says so."""
-    conditions = (instance.get("status") or {}).get("conditions") or []
-    since = next((one["lastTransitionTime"] for one in conditions if one["type"] == "Ready"), "")
+    since = find_condition(instance, "Ready").get("lastTransitionTime")
     return datetime.fromisoformat(since).timestamp() if since else 0.0
 
 
@@ -109,7 +109,7 @@ def _one_after_the_other(spec: Obj) -> bool:
 
 def observed_of(instance: Obj) -> Observed:
     """Returns an Instance as the plan sees it; one that is being deleted is Terminating whatever its last report said."""
-    metadata, spec, status = instance["metadata"], instance["spec"], instance.get("status") or {}
+    metadata, spec, status = metadata_of(instance), instance["spec"], instance.get("status") or {}
     return Observed(
         name=metadata["name"],
         generation=int(spec["generation"]),
@@ -126,7 +126,7 @@ def observed_of(instance: Obj) -> Observed:
 
 def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
     """Returns the Instance object of a replica of a template generation, without status."""
-    metadata = workload["metadata"]
+    metadata = metadata_of(workload)
     name = metadata["name"]
     owner = {"apiVersion": API_VERSION, "kind": "Workload", "name": name, "uid": metadata.get("uid", ""), "controller": True}
     marks = {SINGLE_POD: owner["uid"]} | ({ONCE: "true"} if is_once(workload) else {})

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.manifest.values.cron import CronSchedule
-from veil.types import Obj, rfc3339
+from veil.types import Obj, metadata_of, rfc3339
 from veil.wire.placement.next_run import PLACE_KEPT_MAX_S
 
 MINUTE_S = 60
@@ -49,7 +49,7 @@ def next_run_name(cronjob: str, spec: Obj, due_s: int) -> str:
 
 def run_of(workload: Obj) -> Run:
     """Returns a Workload with a CronJob's label as the plan sees it."""
-    metadata, said = workload["metadata"], workload.get("status") or {}
+    metadata, said = metadata_of(workload), workload.get("status") or {}
     true = {one["type"] for one in said.get("conditions") or () if one["status"] == "True"}
     minutes = metadata["name"].rpartition("-")[2]
     due_s = int(minutes) * MINUTE_S if minutes.isascii() and minutes.isdigit() else 0

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.rollout.instance import desired_of, observed_of, settled
 from veil.rollout.ordered import is_outdated
 from veil.rollout.state import TERMINATING
@@ -221,20 +222,9 @@ def _sentence(fact: str, why: str) -> str:
     return f"{fact}: {why}" if why else fact
 
 
-def _conditions(verdicts: dict[str, _Verdict], before: list[Obj], generation: int, now: str) -> list[Obj]:
-    known = {entry["type"]: entry for entry in before}
-    written: list[Obj] = []
-    for kind, verdict in verdicts.items():
-        value = "Unknown" if verdict.true is None else str(verdict.true)
-        same = known.get(kind, {}).get("status") == value
-        written.append(
-            {
-                "type": kind,
-                "status": value,
-                "reason": verdict.reason,
-                "message": verdict.message,
-                "lastTransitionTime": known[kind].get("lastTransitionTime", now) if same else now,
-                "observedGeneration": generation,
-            }
-        )
+def _conditions(verdicts: dict[str, _Verdict], before: list[StatusCondition], generation: int, now: str) -> list[StatusCondition]:
+    written = [
+        new_condition(kind, one.true, one.reason, one.message, before=before, now=now) | {"observedGeneration": generation}
+        for kind, one in verdicts.items()
+    ]
     return written + [entry for entry in before if entry["type"] not in (*verdicts, *OF_WORK)]

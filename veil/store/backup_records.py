@@ -18,7 +18,7 @@ from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import restoring_of
 from veil.store.objects import ObjectStore
-from veil.types import Obj, rfc3339
+from veil.types import Obj, metadata_of, rfc3339
 from veil.wire.claims import ClaimAddress, address_at
 from veil.wire.peers.backups import ListedCopy
 
@@ -171,7 +171,7 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
 
     A write that leaves this node's annotations alone changes no record: another node may have been given newer ones.
     """
-    rules, before, metadata = backup_rules(obj), backup_rules(live) if live else {}, obj["metadata"]
+    rules, before, metadata = backup_rules(obj), backup_rules(live) if live else {}, metadata_of(obj)
     record = store.find(RECORD, metadata.get("namespace", ""), rules_name(obj["kind"], metadata["name"]))
     if not rules and not before and (live is not None or record is None):
         return None

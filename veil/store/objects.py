@@ -24,7 +24,7 @@ from veil.errors import NotFound, Refused
 from veil.store.database import open_cache
 from veil.store.groups import GroupOf, Groups, Name
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
-from veil.types import Clock, Obj, Random, SystemClock, SystemRandom, rfc3339
+from veil.types import Clock, Obj, Random, SystemClock, SystemRandom, metadata_of, rfc3339
 
 WATCH_WINDOW_EVENTS = 4096
 """How many events of one kind a watcher can be behind."""
@@ -232,7 +232,7 @@ class ObjectStore:
         Nothing happens, and no watcher is told, when nothing but the resourceVersion differs.
         """
         new: Obj = msgspec.json.decode(msgspec.json.encode(obj))
-        metadata = new["metadata"]
+        metadata = metadata_of(new)
         key = (new["kind"], metadata.get("namespace", ""), metadata["name"])
         old = self._objects.get(key[0], {}).get(key[1:])
         kept = old["metadata"] if old else {}

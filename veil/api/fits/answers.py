@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from veil.client.fits import FitAnswer
+from veil.manifest.values.conditions import find_condition
 from veil.types import Obj
 from veil.wire.site_rules import SiteRule
 
@@ -53,8 +54,7 @@ def reading_of(trial: Obj) -> TrialReading | None:
 
 def timed_out(trial: Obj | None, timeout_s: float) -> TrialReading:
     """Returns the end of a question that took too long, with what its trial waited for."""
-    conditions = ((trial or {}).get("status") or {}).get("conditions") or ()
-    reason = next((one.get("reason") for one in conditions if one["type"] == "Placed"), "")
+    reason = find_condition(trial or {}, "Placed").get("reason")
     waited = f": it waited with the reason {reason}; see `veil why --reason {reason}`" if reason else ""
     return TrialReading(None, TIMED_OUT, f"the cluster did not decide within {timeout_s:g} s{waited}")
 

@@ -9,7 +9,7 @@ from veil.manifest.values.selectors import Match
 from veil.objects.metadata.finalizers import is_waiting
 from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 class HeldPods:
@@ -30,7 +30,7 @@ class HeldPods:
 
     def outlasts(self, instance: Obj) -> Obj | None:
         """Returns the Workload of the Instance's Pod, if only that is left."""
-        metadata = instance["metadata"]
+        metadata = metadata_of(instance)
         uid = (metadata.get("annotations") or {}).get(SINGLE_POD)
         pod = self._store.find("Workload", metadata["namespace"], instance["spec"]["workload"]) if uid else None
         return pod if pod is not None and pod["metadata"]["uid"] == uid and self._is_held(pod) else None

@@ -6,7 +6,7 @@ Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its
 from veil.manifest.kubernetes.pods import is_bare
 from veil.rollout.pod_identity import SINGLE_POD
 from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
@@ -41,6 +41,6 @@ def possible(instance: Obj) -> tuple[str, str]:
 
 def others(store: ObjectStore, instance: Obj) -> list[str]:
     """Returns the names by which :func:`called` finds ``instance``."""
-    metadata = instance["metadata"]
+    metadata = metadata_of(instance)
     found = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
     return [name for name, one in found.items() if one is not None and one["metadata"]["name"] == metadata["name"]]

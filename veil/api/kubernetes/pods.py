@@ -12,7 +12,7 @@ from veil.manifest.pod_labels import given_labels
 from veil.manifest.runtime_class import class_of
 from veil.rollout.instance import desired_of
 from veil.rollout.pod_identity import BEGUN_ANEW, DELETED, ENDING_SINCE
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import claim_name
 
 
@@ -38,7 +38,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None) -> Obj
 
 def identity(instance: Obj) -> str:
     """Returns the uid of the Instance's pod, which changes each time that the Instance has begun anew."""
-    metadata = instance["metadata"]
+    metadata = metadata_of(instance)
     begun = (metadata.get("annotations") or {}).get(BEGUN_ANEW)
     return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata['uid']}/{begun}")) if begun else str(metadata.get("uid", ""))
 

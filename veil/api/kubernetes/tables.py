@@ -9,6 +9,7 @@ from typing import Any
 
 from veil.api.kinds import Column, Kind
 from veil.api.kubernetes.autoscalers import targets
+from veil.manifest.values.conditions import find_condition
 from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
@@ -51,7 +52,8 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     """Returns the value of one column, as it is printed."""
     form, _, path = column.path.rpartition(":")
     if form in ("condition", "reason"):
-        return _condition(obj, path).get("status" if form == "condition" else "reason", "Unknown" if form == "condition" else "")
+        found = find_condition(obj, path)
+        return found.get("status", "Unknown") if form == "condition" else found.get("reason", "")
     if form == "lasting" and obj["metadata"].get("deletionTimestamp"):
         return "Terminating"
     if form == "ratio":
@@ -106,11 +108,6 @@ def _port(port: Obj) -> str:
     """As kubectl prints it."""
     outside = f":{port['nodePort']}" if "nodePort" in port else ""
     return f"{port['port']}{outside}/{port.get('protocol', 'TCP')}"
-
-
-def _condition(obj: Obj, kind: str) -> Obj:
-    found: Obj = next((item for item in dig(obj, ["status", "conditions"]) or [] if item.get("type") == kind), {})
-    return found
 
 
 def shorten(text: str) -> str:

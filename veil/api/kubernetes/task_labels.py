@@ -5,7 +5,7 @@ from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import given_labels
 from veil.manifest.values.selectors import Match, by_labels
 from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 def task_filter(selector: str, store: ObjectStore) -> Match:
@@ -15,7 +15,7 @@ def task_filter(selector: str, store: ObjectStore) -> Match:
     def may_match(obj: Obj) -> bool:
         if obj["kind"] != "Instance" or not is_task(obj):
             return True
-        metadata, spec = obj["metadata"], obj["spec"]
+        metadata, spec = metadata_of(obj), obj["spec"]
         task = store.find("Workload", metadata["namespace"], spec["workload"])
         if task is None or not is_task(task):
             return True

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from veil.errors import NotFound
 from veil.rollout.pod_identity import metrics_name
-from veil.types import Obj, rfc3339
+from veil.types import Obj, metadata_of, rfc3339
 from veil.wire.peers.use import InstanceUse
 
 GROUP = "metrics.k8s.io"
@@ -55,7 +55,7 @@ async def pod_metrics(source: UseSource, instances: Sequence[Obj], *, name: str,
 
 def _metrics(instance: Obj, use: InstanceUse, now_s: float) -> Obj:
     """``usage`` of the whole, which Kubernetes does not have, is its disk: volumes belong to no container."""
-    metadata, now = instance["metadata"], rfc3339(now_s)
+    metadata, now = metadata_of(instance), rfc3339(now_s)
     labels = {"labels": metadata["labels"]} if metadata.get("labels") else {}
     disk = {"usage": {"storage": _ki(use.disk_bytes)}} if use.disk_bytes is not None else {}
     return {

@@ -30,7 +30,7 @@ from veil.rollout.instance import desired_of
 from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.rollout.work import ALL_SUCCEEDED
 from veil.store.objects import ObjectStore
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 
 
 def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
@@ -85,7 +85,7 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 def _present(revision: Obj, store: ObjectStore) -> Obj | None:
     """The Workload, if ``revision`` stands for its present template: of several with that template the oldest does, as in
     Kubernetes. After a rollback Helm looks there. Until the newest template was looked at, the Workload has no counts."""
-    metadata = revision["metadata"]
+    metadata = metadata_of(revision)
     namespace, name = metadata["namespace"], metadata["labels"][LABEL_WORKLOAD]
     workload = store.find("Workload", namespace, name)
     if workload is None or not _has_template(revision, workload):
@@ -109,7 +109,7 @@ def _has_template(revision: Obj, workload: Obj) -> bool:
 
 def _runs(cronjob: Obj, store: ObjectStore) -> list[Obj]:
     """The Workloads that it has begun."""
-    metadata = cronjob["metadata"]
+    metadata = metadata_of(cronjob)
     of = store.list("Workload", metadata.get("namespace"))
     return [one for one in of if (one["metadata"].get("labels") or {}).get(runs.LABEL_CRONJOB) == metadata["name"]]
 
@@ -153,7 +153,7 @@ def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
     found = [pod_of, *({**pod_of, "name": name} for name in pod_names.others(store, instance))]
     owner = store.find("Workload", about["namespace"], instance["spec"]["workload"])
     if owner is not None:
-        metadata = owner["metadata"]
+        metadata = metadata_of(owner)
         owners = [kind.resource for kind in KINDS if kind.stored == "Workload" and is_shown(kind, owner)]
         named = {"namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata["uid"]}
         found += [{"apiVersion": resource.api_version, "kind": resource.kind, **named} for resource in owners]

@@ -31,7 +31,7 @@ from veil.errors import InvalidInput
 from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.manifest.kubernetes.once import is_once
 from veil.objects.metadata.finalizers import is_waiting
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 EVICTING = ApiAction(verb="create", resource="pods", subresource="eviction")
 
@@ -140,7 +140,7 @@ class ObjectRoutes:
                 return reply(served(self._caller, target.kind, last, self._sources.store))
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):
-            metadata = obj["metadata"]
+            metadata = metadata_of(obj)
             one = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
             self._sources.authorizer.check(self._caller.user, action_on(one, "deletecollection"))
             await self._delete_one(one, options, {**asked, "preconditions": {}})

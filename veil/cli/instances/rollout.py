@@ -9,6 +9,7 @@ from veil.cli.connection import NodeConnection, names_of, namespace_option, pars
 from veil.cli.examples import examples
 from veil.cli.groups import CommandGroup
 from veil.cli.older_nodes import as_known_to
+from veil.manifest.values.conditions import find_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -179,8 +180,7 @@ def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
     from veil.errors import Conflict
 
     name, generation = workload["metadata"]["name"], workload["metadata"].get("generation", 0)
-    conditions = (workload.get("status") or {}).get("conditions") or []
-    progress: dict[str, Any] = next((entry for entry in conditions if entry.get("type") == "Progressing"), {})
+    progress = find_condition(workload, "Progressing")
     if progress.get("observedGeneration", 0) < generation:
         progress = {"message": f"generation {generation} has not been processed yet"}
     if progress.get("status") == "False":

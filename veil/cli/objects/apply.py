@@ -11,6 +11,7 @@ from veil.cli.objects.batches import Deed, independent, several
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_warning, without_notes
+from veil.types import metadata_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -86,7 +87,7 @@ def apply(
 
     def apply_one(client: "BlockingClient", one: "GivenObject") -> "tuple[Obj | None, Obj]":
         """Returns the object as it was before this command, and as it is now."""
-        obj, resource, metadata = one.obj, of_object(one.obj), one.obj["metadata"]
+        obj, resource, metadata = one.obj, of_object(one.obj), metadata_of(one.obj)
         if id(obj) not in found and not output:  # only the words "created" and "unchanged" need it
             found[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         before = found.get(id(obj))
@@ -139,7 +140,7 @@ def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
     places = {one.obj["metadata"].get("namespace") for one in objects} - {None}
 
     def name(one: "GivenObject") -> str:
-        metadata = one.obj["metadata"]
+        metadata = metadata_of(one.obj)
         where = f"{metadata['namespace']}/" if len(places) > 1 and "namespace" in metadata else ""
         return f"{one.obj['kind']} {where}{metadata['name']}"
 
@@ -152,7 +153,7 @@ def _prune(connection: NodeConnection, placed: "list[Obj]", labels: str, note: s
 
     with connection.client() as client:
         for resource, obj in list(left_over(client, placed, labels=labels, manager=MANAGER)):
-            metadata = obj["metadata"]
+            metadata = metadata_of(obj)
             if why := why_kept(obj) or why_confirmed(obj):
                 command = f"veil delete {resource.kind.lower()}/{metadata['name']} -n {metadata['namespace']}"
                 print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {why}: `{command}` deletes it")

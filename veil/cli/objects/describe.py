@@ -10,6 +10,7 @@ from veil.cli.connection import NodeConnection, is_bare_name, names_of, namespac
 from veil.cli.examples import examples
 from veil.cli.output import columns, dump, style
 from veil.printable import printable
+from veil.types import ObjectMeta, metadata_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -47,7 +48,7 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
 
 
 def _described(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
-    metadata, status = obj["metadata"], obj.get("status") or {}
+    metadata, status = metadata_of(obj), obj.get("status") or {}
     yield from _head(obj)
     if obj.get("spec"):
         yield from _section("Spec", obj["spec"])
@@ -70,7 +71,7 @@ def _described(client: "BlockingClient", resource: "Resource", obj: dict[str, An
 
 
 def _head(obj: dict[str, Any]) -> Iterator[str]:
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if not key.startswith(_NOTES)}
     facts = {
         "Name": metadata["name"],
@@ -99,7 +100,7 @@ def _section(title: str, value: dict[str, Any]) -> Iterator[str]:
         yield "  " + (key + colon + style(rest) if colon else line)
 
 
-def _instances(client: "BlockingClient", metadata: dict[str, Any]) -> Iterator[str]:
+def _instances(client: "BlockingClient", metadata: ObjectMeta) -> Iterator[str]:
     from veil.client.kinds import INSTANCES
 
     labels = f"veil.dev/workload={metadata['name']}"

@@ -13,6 +13,7 @@ from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
 from veil.cli.usage_errors import explained
 from veil.errors import VeilError
+from veil.types import metadata_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -90,7 +91,7 @@ def diff(
     changes: list[_Change] = []
 
     def compare(client: "BlockingClient", one: "GivenObject") -> _Change:
-        obj, resource, metadata = one.obj, of_object(one.obj), one.obj["metadata"]
+        obj, resource, metadata = one.obj, of_object(one.obj), metadata_of(one.obj)
         before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         _require_whole(before)
         try:
@@ -146,7 +147,7 @@ def _require_whole(live: "Obj | None") -> None:
 
 
 def _entry(change: _Change) -> dict[str, Any]:
-    metadata = change.obj["metadata"]
+    metadata = metadata_of(change.obj)
     return {
         "kind": change.obj["kind"],
         "namespace": metadata.get("namespace", ""),

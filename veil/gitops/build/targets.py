@@ -10,6 +10,7 @@ from veil.gitops.build.problems import invalid
 from veil.manifest.schemas import DEFAULT_NAMESPACE
 from veil.manifest.values.located import Located, Path
 from veil.manifest.values.selectors import by_labels
+from veil.types import metadata_of
 from veil.wire.names import LONG_NAME_MAX_CHARS
 
 REPEATS_MAX = 3
@@ -41,7 +42,7 @@ def named(objects: Sequence[BuiltObject], patch: dict[str, Any]) -> list[BuiltOb
 
     A name that an object has now means that one, and no other that had it before.
     """
-    metadata = patch["metadata"]
+    metadata = metadata_of(patch)
     found = [
         obj
         for obj in objects

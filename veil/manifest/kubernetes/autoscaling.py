@@ -12,7 +12,7 @@ from veil.manifest.autoscalers import KIND, cpu_metric
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.values.located import Path
 from veil.manifest.values.selectors import dig
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 V1, V2 = "autoscaling/v1", "autoscaling/v2"
 
@@ -67,7 +67,7 @@ def _percent(metrics: object, part: str = "target") -> object:
 
 def shown_as_v1(autoscaler: Obj) -> Obj:
     """Returns our form as ``autoscaling/v1``: the inverse of :func:`ours_of_v1`."""
-    spec, status, metadata = dict(autoscaler.get("spec") or {}), autoscaler.get("status") or {}, autoscaler["metadata"]
+    spec, status, metadata = dict(autoscaler.get("spec") or {}), autoscaler.get("status") or {}, metadata_of(autoscaler)
     rest = {name: spec.pop(name) for name in _OF_V2 if name in spec}
     if (percent := _percent(rest.get("metrics"))) is not None:
         spec[_PERCENT] = percent

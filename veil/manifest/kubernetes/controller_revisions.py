@@ -8,7 +8,7 @@ from veil.manifest.kubernetes import daemonsets, statefulsets
 from veil.manifest.kubernetes.deployments import APPS_VERSION, REVISION
 from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.kubernetes.pod_owners import ANNOTATED
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 def holds(workload: Obj) -> bool:
@@ -43,7 +43,7 @@ def controller_revision(revision: Obj, present: Obj | None) -> Obj:
 
 def workload_of(shown: Obj) -> Obj:
     """Returns the Workload with nothing but what ``shown`` brings back."""
-    metadata, data = shown["metadata"], shown["data"]
+    metadata, data = metadata_of(shown), shown["data"]
     form = form_of(APPS_VERSION, metadata["ownerReferences"][0]["kind"])
     assert form is not None
     notes = {name: note for name, note in data["metadata"]["annotations"].items() if note is not None}

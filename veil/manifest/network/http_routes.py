@@ -1,6 +1,7 @@
 """An HTTPRoute of the Gateway API is an Ingress that has its spec in ``route``. Home nodes stand in for its Gateway. Pure.
 
 The schema knows the fields that Veil lacks, so that no lenient client gets them dropped: a filter or a header may guard the site.
+Every filter is refused here. :mod:`veil.services.carrier.haproxy` writes the rules that serve a route.
 """
 
 from collections.abc import Iterator

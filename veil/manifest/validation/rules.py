@@ -30,6 +30,7 @@ from veil.manifest.validation.explain import shown
 from veil.manifest.values.container_resources import PARSERS, asked
 from veil.manifest.values.located import Path
 from veil.manifest.values.quantity import QUANTITY_MAX
+from veil.types import metadata_of
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body
 from veil.wire.released.envelope import STEERING_LABELS
@@ -62,7 +63,7 @@ Broken = tuple[Path, str]
 def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Broken]:
     """Yields every rule that ``obj``, which its schema allows, breaks. ``in_file``: it comes from a file, not from a request."""
     yield from own_names.broken(obj, in_file=in_file)
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     if obj["kind"] in ("Namespace", "Node") and "namespace" in metadata:
         yield ("metadata", "namespace"), f"a {obj['kind']} is in no namespace: remove it"
     if obj["kind"] in ANCHORED_KINDS:

@@ -1,1 +1,1 @@
-"""Parses the small notations in manifests: quantities, durations, schedules, selectors, patches."""
+"""Parses the small notations in manifests: quantities, durations, schedules, selectors, patches, conditions."""

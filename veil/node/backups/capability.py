@@ -25,7 +25,7 @@ from veil.node.parts.foundation import Foundation
 from veil.objects.writer import ChainWriter
 from veil.pods.namespace import KubernetesNamespace
 from veil.store.deleted_claims import deleted_claims
-from veil.types import Obj, ReplicaKey
+from veil.types import Obj, ReplicaKey, metadata_of
 from veil.wire import compatibility
 from veil.wire.claims import ClaimAddress
 from veil.wire.objects import KINDS, object_id
@@ -98,7 +98,7 @@ def _held(state: ClusterState) -> list[ClaimAddress]:
 
 
 def _is_newest(state: ClusterState, obj: Obj) -> bool:
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     row = state.projection.object(KINDS[obj["kind"]], object_id(metadata["namespace"], metadata["name"]))
     return row is not None and row.generation == metadata["generation"]
 

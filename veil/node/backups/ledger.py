@@ -11,7 +11,7 @@ from veil.manifest.steering import PLACES, RESTORING, restoring_of
 from veil.objects.canonical import Admitted
 from veil.store.backup_records import RECORD, BackedClaim, BackupState, RestoreOrder, as_record, state_name, state_of
 from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 TRIES_MAX = 8
 AGAIN_S = 0.5
@@ -78,7 +78,7 @@ class BackupLedger:
 
     def _keep(self, written: Obj) -> None:
         """Shows what was written at once, so that the next step does not decide on the state before it."""
-        metadata = written["metadata"]
+        metadata = metadata_of(written)
         live = self._store.find(written["kind"], metadata["namespace"], metadata["name"])
         if live is None or live["metadata"].get("generation", 0) < metadata["generation"]:
             self._store.put(written)

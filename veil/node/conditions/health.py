@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from veil.errors import VeilError
+from veil.manifest.values.conditions import conditions_of, new_condition
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 
@@ -95,13 +96,7 @@ class NodeHealth:
         if node is None or (node, self.found, facts) == self._written:
             return
         status = dict(node.get("status", {}))
-        old = {entry["type"]: entry for entry in status.get("conditions", [])}
-        mine = {condition.kind for condition, _ in verdicts}
-        shown = [entry for kind, entry in old.items() if kind not in mine]
-        for condition, (well, reason, message) in verdicts:
-            value = "True" if well else "False"
-            before = old.get(condition.kind, {})
-            since = before.get("lastTransitionTime") if before.get("status") == value else self._now()
-            entry = {"type": condition.kind, "status": value, "reason": reason, "message": message, "lastTransitionTime": since}
-            shown.append(entry)
+        before, now = conditions_of(node), self._now()
+        shown = [entry for entry in before if entry["type"] not in self.found]
+        shown += [new_condition(kind, *verdict, before=before, now=now) for kind, verdict in self.found.items()]
         self._written = (self._store.put({**node, "status": {**status, **facts, "conditions": shown}}), self.found, facts)

@@ -7,7 +7,7 @@ not among them. Nothing depends on them. There is a bound for each Instance and 
 from veil.node.instances.containers import memory_kills
 from veil.rollout.names import LABEL_WORKLOAD
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, rfc3339
+from veil.types import Clock, Obj, metadata_of, rfc3339
 from veil.wire.peers.containers import OOM_KILLED
 
 PER_INSTANCE_MAX = 16
@@ -84,7 +84,7 @@ class InstanceEvents:
 
     def note(self, of: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
         """Notes what happened to ``of``, on ``node``. What is not ``usual`` is a warning."""
-        metadata, now_s = of["metadata"], self._clock.now_s()
+        metadata, now_s = metadata_of(of), self._clock.now_s()
         namespace, names = metadata["namespace"], self._names.setdefault((metadata["namespace"], metadata["name"]), [])
         known = sorted((one for name in names if (one := self._store.find("Event", namespace, name))), key=_last)
         same = next((one for one in known if (one["reason"], one["message"]) == (reason, message)), None)
@@ -118,7 +118,7 @@ def told(before: Obj, after: Obj) -> list[tuple[str, str]]:
 
 
 def _event(of: Obj, reason: str, message: str, node: str, now_s: float, *, usual: bool) -> Obj:
-    metadata, now = of["metadata"], rfc3339(now_s)
+    metadata, now = metadata_of(of), rfc3339(now_s)
     workload = (metadata.get("labels") or {}).get(LABEL_WORKLOAD)
     return {
         "apiVersion": "v1",

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from veil.manifest.network.service_faults import ServiceFault
+from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.types import Obj
 
 REACHABLE = "Reachable"
@@ -55,15 +56,10 @@ def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping
 
 def with_conditions(status: Obj, said: Mapping[str, NameCondition | None], now: str) -> Obj:
     """Returns ``status`` with these conditions; None removes one. Others stay, and so does the time of what held before."""
-    before = {entry["type"]: entry for entry in status.get("conditions") or []}
-    kept = [entry for kind, entry in before.items() if kind not in said]
+    before: list[StatusCondition] = status.get("conditions") or []
+    kept = [entry for entry in before if entry["type"] not in said]
     for kind, one in said.items():
         if one is not None:
-            value = str(one.true)
-            is_same = before.get(kind, {}).get("status") == value
-            since = before[kind].get("lastTransitionTime", now) if is_same else now
-            kept.append(
-                {"type": kind, "status": value, "reason": one.reason, "message": one.message, "lastTransitionTime": since}
-            )
+            kept.append(new_condition(kind, one.true, one.reason, one.message, before=before, now=now))
     rest = {name: value for name, value in status.items() if name != "conditions"}
     return rest | ({"conditions": kept} if kept else {})

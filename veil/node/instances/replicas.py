@@ -25,7 +25,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard
+from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard, metadata_of
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
 from veil.wire.steering import Steering
@@ -36,7 +36,7 @@ Coordinates = Callable[[ObjectId], bool]
 
 def object_of(obj: dict[str, Any]) -> ObjectId:
     """Returns the ID of a Workload, or of an Instance's Workload."""
-    metadata = obj["metadata"]
+    metadata = metadata_of(obj)
     name = metadata["name"] if obj["kind"] == "Workload" else obj["spec"]["workload"]
     return object_id(metadata.get("namespace", ""), name)
 
@@ -65,7 +65,7 @@ def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[Wa
     shards = store.grouped("Instance", _shard_of)
     coordinated = (one for shard, sample in shards.samples() if coordinates(object_of(sample)) for one in shards.of(shard))
     for instance in sorted(coordinated, key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"])):
-        of, spec, metadata = object_of(instance), instance["spec"], instance["metadata"]
+        of, spec, metadata = object_of(instance), instance["spec"], metadata_of(instance)
         replica = WantedReplica(of, Generation(spec["generation"]), int(spec["replica"]), metadata["namespace"], metadata["name"])
         yield replica, "deletionTimestamp" in metadata
 
@@ -81,7 +81,7 @@ def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home
     """
     is_home = cache(is_home)
     for instance in placed_instances(store):
-        of, metadata = object_of(instance), instance["metadata"]
+        of, metadata = object_of(instance), metadata_of(instance)
         if not coordinates(of) and not is_home(of):
             store.delete("Instance", metadata["namespace"], metadata["name"])
         elif not coordinates(of) and "deletionTimestamp" in metadata:

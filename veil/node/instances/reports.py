@@ -18,6 +18,7 @@ from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import is_task
+from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.node.instances import once
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
@@ -528,8 +529,8 @@ def plain_status(status: InstanceStatus, before: Obj) -> Obj:
 
 
 def instance_conditions(
-    status: InstanceStatus, placed_by: str, before: list[Obj], now_s: float, *, agreed: bool | None = None
-) -> list[Obj]:
+    status: InstanceStatus, placed_by: str, before: list[StatusCondition], now_s: float, *, agreed: bool | None = None
+) -> list[StatusCondition]:
     """Returns an Instance's conditions. ``placed_by`` is empty without a node, and ``agreed`` None without a decision."""
     placed = bool(placed_by)
     wanted = [
@@ -538,14 +539,7 @@ def instance_conditions(
     ]
     if agreed is not None:
         wanted.append(("DecryptionChecked", agreed, *(_CHECKED if agreed else _UNCHECKED)))
-    old = {entry["type"]: entry for entry in before}
-    shown = []
-    for kind, true, reason, message in wanted:
-        value = "True" if true else "False"
-        since = old.get(kind, {}).get("lastTransitionTime") if old.get(kind, {}).get("status") == value else None
-        stamp = since or rfc3339(status.observed_s or now_s)
-        shown.append({"type": kind, "status": value, "reason": reason, "message": message, "lastTransitionTime": stamp})
-    return shown
+    return [new_condition(*one, before=before, now=rfc3339(status.observed_s or now_s)) for one in wanted]
 
 
 def _replica(of: ObjectId, one: tuple[int, int]) -> ReplicaKey:

@@ -32,7 +32,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 from veil.wire.objects import KINDS, object_id
 from veil.wire.steering import APART, is_at
 
@@ -85,7 +85,7 @@ class ClaimPlaces:
 
     def _may_run(self, workload: Obj, place: str) -> bool:
         """A claim's node gets the key to its copies, so a coordinator's word does not put it outside the named organisations."""
-        metadata = workload["metadata"]
+        metadata = metadata_of(workload)
         row = self._projection.object(KINDS["Workload"], object_id(metadata["namespace"], metadata["name"]))
         envelope = envelope_of(row) if row is not None and place else None
         if envelope is None or not (named := organisations_for(self._projection, envelope)):

@@ -20,7 +20,7 @@ from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
 from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
 from veil.rollout.work import result
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj
+from veil.types import Clock, Obj, metadata_of
 
 
 class Endings:
@@ -67,7 +67,7 @@ class Endings:
 
     def _is_left(self, workload: Obj) -> bool:
         """True if it is a run of a CronJob that is not there any more."""
-        metadata, run = workload["metadata"], run_of(workload)
+        metadata, run = metadata_of(workload), run_of(workload)
         cronjob = (metadata.get("labels") or {}).get(LABEL_CRONJOB, "")
         is_run = bool(cronjob) and run_name(cronjob, run.due_s) == run.name
         return is_run and self._store.find("CronJob", metadata["namespace"], cronjob) is None

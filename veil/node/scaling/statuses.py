@@ -19,7 +19,7 @@ from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, PeerId, namespace_of
+from veil.types import Clock, Obj, PeerId, metadata_of, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.objects import namespace_id, object_id
@@ -68,7 +68,7 @@ class AutoscalerStatuses:
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""
-        metadata = autoscaler["metadata"]
+        metadata = metadata_of(autoscaler)
         live = self._store.find(KIND, metadata["namespace"], metadata["name"])
         if live is None or live["metadata"].get("uid") != metadata.get("uid") or live.get("status") == status:
             return

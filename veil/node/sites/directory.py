@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from veil.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.manifest.withheld import withheld_from
 from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.planning import Problem, key_of, planned
@@ -107,14 +108,13 @@ class SiteDirectory:
 
     def _show(self, ingress: Obj, problems: Sequence[Problem], ports: Sequence[int]) -> None:
         before = ingress.get("status") or {}
-        known: Obj = next(iter(before.get("conditions") or ()), {})
+        known = find_condition(ingress, CONDITION)
         reason = problems[0].reason if problems else "Served"
         message = "; ".join(dict.fromkeys(one.message for one in problems))
-        said = {"type": CONDITION, "status": "False" if problems else "True", "reason": reason, "message": message}
-        since = known.get("lastTransitionTime") if known.get("status") == said["status"] else None
+        now = rfc3339(self._clock.now_s())
         hosts = [{"ip" if host[-1:].isdigit() or ":" in host else "hostname": host} for host in self._host.addresses()]
         status = {
-            "conditions": [{**said, "lastTransitionTime": since or rfc3339(self._clock.now_s())}],
+            "conditions": [new_condition(CONDITION, not problems, reason, message, before=conditions_of(ingress), now=now)],
             "loadBalancer": {"ingress": hosts} if ports and hosts else {},
         }
         if status == before:

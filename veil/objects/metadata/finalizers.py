@@ -11,7 +11,7 @@ from veil.gitops.finalizer import FINALIZER
 from veil.manifest.fates.metadata import FINALIZERS
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.withheld import WITHHELD
-from veil.types import Obj, rfc3339
+from veil.types import Obj, metadata_of, rfc3339
 from veil.wire.steering import DELETION_GRACE_MAX_S, Steering
 
 ORPHAN, FOREGROUND = CASCADES = ("orphan", "foregroundDeletion")
@@ -46,7 +46,7 @@ def is_waiting(obj: Obj) -> bool:
 
 def deletion_grace_s(pod: Obj, asked_s: int | None) -> int:
     """Returns how long the containers of a deleted Pod with ``once`` get. A further deletion can only shorten that."""
-    metadata, own_s = pod["metadata"], pod["spec"]["template"].get("terminationGracePeriodSeconds")
+    metadata, own_s = metadata_of(pod), pod["spec"]["template"].get("terminationGracePeriodSeconds")
     most_s = metadata.get("deletionGracePeriodSeconds", 0) if "deletionTimestamp" in metadata else DELETION_GRACE_MAX_S
     if asked_s is None:
         asked_s = own_s if isinstance(own_s, int) and "deletionTimestamp" not in metadata else most_s

@@ -23,7 +23,7 @@ from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, l
 from veil.objects.sealing import Homes, seal_to_homes
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Digest, Obj, SystemClock, namespace_of
+from veil.types import Digest, Obj, SystemClock, metadata_of, namespace_of
 from veil.wire.codec import sha256
 from veil.wire.compatibility import SHARED_METADATA
 from veil.wire.objects import Body, Envelope
@@ -158,7 +158,7 @@ class Sharing:
 
     def _has_dependents(self, obj: Obj, *, with_pods: bool) -> bool:
         """True unless this node knows of none."""
-        metadata = obj["metadata"]
+        metadata = metadata_of(obj)
         if obj["kind"] == "Namespace":
             return False
         if with_pods and self._is_on and obj["kind"] == "Workload" and (withheld_from(obj) or has_pods(obj, self._store)):

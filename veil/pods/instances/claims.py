@@ -9,6 +9,7 @@ from veil.pods.kinds import CLAIMS
 from veil.pods.marks import DATA_OF, PodRole
 from veil.pods.namespace import NamespaceObjects
 from veil.pods.objects.claims import name_for
+from veil.types import metadata_of
 
 log = logging.getLogger(__name__)
 
@@ -20,7 +21,7 @@ async def prune_claims(namespace: NamespaceObjects, kept: KeptData, now_s: float
     """Removes the expired claims. Marks, and later removes, those of folders that do not stay. Raises as the namespace does."""
     expired = set(map(name_for, kept.expired))
     for claim in (await namespace.list(CLAIMS, labels=PodRole.INSTANCE.selector))["items"]:
-        metadata = claim["metadata"]
+        metadata = metadata_of(claim)
         annotations = metadata.get("annotations") or {}
         if DATA_OF not in annotations or metadata.get("deletionTimestamp"):
             continue

@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Any
 
 from veil.pods.kinds import JOBS, NO_IMAGE
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 TEMPLATE = "veil.dev/template"
 """This annotation of a controller holds the digest of the template that it was made from."""
@@ -154,7 +154,7 @@ class InstanceView:
 
 
 def pod_view(pod: Obj) -> PodView:
-    metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
+    metadata, spec, status = metadata_of(pod), pod["spec"], pod.get("status") or {}
     holding = _holding(status)
     is_evicted = status.get("phase") == "Failed" and status.get("reason", "") not in ("", "DeadlineExceeded")
     statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
@@ -179,7 +179,7 @@ def pod_view(pod: Obj) -> PodView:
 
 
 def controller_view(kind: str, controller: Obj) -> ControllerView:
-    metadata, spec, status = controller["metadata"], controller["spec"], controller.get("status") or {}
+    metadata, spec, status = metadata_of(controller), controller["spec"], controller.get("status") or {}
     holding = _holding(status) if kind == JOBS.kind else {}
     failure = holding.get("Failed") or holding.get("FailureTarget")
     return ControllerView(

@@ -7,10 +7,11 @@ from enum import Enum, auto
 
 from veil.agent.machine.promises import NOTHING
 from veil.config import KubernetesSettings
+from veil.manifest.values.conditions import find_condition
 from veil.pods.marks import ROLE, PodRole, instance_of
 from veil.pods.room.amounts import each, less, limits_of, requests_of, together
 from veil.pods.room.quotas import GivenQuota, given_quota
-from veil.types import Figures, Obj
+from veil.types import Figures, Obj, metadata_of
 
 _CANNOT_START = {"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"}
 
@@ -135,13 +136,13 @@ def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSetti
 
 
 def _placeholder(pod: Obj, figures: Figures) -> PlaceholderPod:
-    metadata, status = pod["metadata"], pod.get("status") or {}
+    metadata, status = metadata_of(pod), pod.get("status") or {}
     waits_for = {(one.get("state") or {}).get("waiting", {}).get("reason") for one in status.get("containerStatuses") or ()}
     if metadata.get("deletionTimestamp"):
         state = PlaceholderState.LEAVES
     elif _has_ended(pod):
         state = PlaceholderState.ENDED
-    elif _condition(pod, "Ready").get("status") == "True" and _condition(pod, "DisruptionTarget").get("status") != "True":
+    elif find_condition(pod, "Ready").get("status") == "True" and find_condition(pod, "DisruptionTarget").get("status") != "True":
         state = PlaceholderState.HOLDS
     else:
         state = PlaceholderState.CANNOT_START if waits_for & _CANNOT_START else PlaceholderState.WAITS
@@ -160,13 +161,9 @@ def _instance(pod: Obj, figures: Figures) -> InstancePod:
         is_nominated=is_nominated,
         is_unschedulable=not has_machine
         and not is_nominated
-        and _condition(pod, "PodScheduled").get("reason") == "Unschedulable",
+        and find_condition(pod, "PodScheduled").get("reason") == "Unschedulable",
     )
 
 
 def _has_ended(pod: Obj) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
-def _condition(pod: Obj, kind: str) -> Obj:
-    return next((one for one in (pod.get("status") or {}).get("conditions") or () if one["type"] == kind), {})

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from veil.store.database import transaction, wipe
-from veil.types import Obj
+from veil.types import Obj, metadata_of
 
 
 class TaskObjects:
@@ -33,7 +33,7 @@ class TaskObjects:
 
 
 def _key(obj: Obj) -> tuple[str, str, int]:
-    metadata, spec = obj["metadata"], obj["spec"]
+    metadata, spec = metadata_of(obj), obj["spec"]
     return metadata["namespace"], spec.get("workload", metadata["name"]), spec.get("replica", -1)
 
 
