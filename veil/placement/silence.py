@@ -2,6 +2,14 @@
 
 It takes the statements of as many members as decrypt, so at least one of them is honest and has asked that member itself
 (:mod:`veil.placement.committee.relays`).
+
+A member waits for half of ``release_s`` before it signs, and its statement holds for one round. A member that returns later
+does not undo a decision.
+
+While another member could still check a decision, no role goes on with the threshold alone. A member withholds its partial
+after ``telemetry_s`` (``MembersWrong``), and refuses keys; the coordinator asks for those again within ``offer_s``. The
+coordinator asks one more member, or abandons the round after ``release_s``. A candidate does not answer, and a second
+coordinator does not sign.
 """
 
 from collections import OrderedDict

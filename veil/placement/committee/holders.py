@@ -4,6 +4,13 @@ Holders say so themselves (:mod:`veil.placement.winner.announcements`). A holder
 silent. No leaf outranks another here, because any of a shard's coordinators can append one. A member that has just begun
 asks all nodes, and gives no key before they have answered or had the time to. Only the holders of replicas that run at most once
 are durable (:mod:`veil.placement.committee.single_runs`).
+
+Nodes have three cadences for that answer. A holder counts as silent after ``lease_s`` - ``renew_s``, so failover waits no
+longer than the coordinator's lease.
+
+A leaf makes a holder only in its workload's own shard, and only of an organisation in the workload's own list. The namespace's
+list counts too, unless the Namespace was written after the append or the cluster has a state channel. A countersigned leaf is
+checked against neither.
 """
 
 from collections.abc import Callable, Iterable, Sequence

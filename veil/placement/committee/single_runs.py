@@ -1,6 +1,8 @@
 """A committee member remembers the holder of a replica that runs at most once, however long that holder is silent.
 
 Only the holder frees such a replica, by saying that it may run again. The record ends with the template.
+
+The member journals the holder before it gives the template's key, and records the replica's success too.
 """
 
 from collections.abc import Collection, Iterable

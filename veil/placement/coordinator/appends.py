@@ -7,6 +7,9 @@ may still be on its way.
 
 Another node may take every next sequence. Where its appends do not count, the leaves go on to the sequence after it; and a
 coordinator that has lost again and again, to any node, asks the registry for a turn, in which nobody else appends.
+
+It calls ``takeTurn`` after three losses in a row, or after a whole lease in which it could open no round. A turn lasts two
+minutes.
 """
 
 from dataclasses import dataclass, field

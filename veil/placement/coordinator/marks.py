@@ -2,6 +2,8 @@
 
 It learns which nodes showed a mark. It puts them into an order by a secret of its own: committee members know the lot, and an
 order by the lot would tell them that the nodes before a winner are unmarked.
+
+It waits for all answers, or for ``marks_s`` once it has a mark. It never sees the contents of a box.
 """
 
 import logging

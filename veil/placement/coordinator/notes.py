@@ -2,6 +2,9 @@
 
 Also of rounds that placed nothing, of which the chain has no trace. It is in memory, as events are, and nothing depends on it.
 There is no figure in it, and nothing of the order of candidates.
+
+The workloads' home nodes can read the last 1,024 rounds. Nodes also log each step under the round's name:
+``round 1a2b3c4d committed``.
 """
 
 from collections import deque

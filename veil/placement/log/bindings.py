@@ -17,6 +17,9 @@ Under faults:
 - Another leaf for the replica is appended first: the log outranks signatures, and the first holder stops at its next renewal.
 - The term changes, or a reorg removes the append: the signatures still count.
 - The winner restarts: running replicas continue; reserved ones wait for the log.
+
+If one coordinator lies, two nodes can start the replica, and an honest coordinator stops one at its next renewal. If two lie,
+the third has to hear both holders for that; otherwise both run until the append.
 """
 
 from functools import lru_cache

@@ -7,6 +7,10 @@ and then ends the replica. It keeps the binding: the next word lets it go on, or
 count as such a word while it guards the replica (:mod:`veil.placement.winner.announcements`).
 
 Only times that never go back are compared, and only with others of the same process.
+
+A node that is cut off restarts a crashed container for as long as it may run the replica. After its own restart, replicas that
+do not run wait for a coordinator, except in a cluster of one node. While the chain has stopped in a cluster of two with keys of
+2 of 2, a node stands in for the silent one as coordinator.
 """
 
 from dataclasses import dataclass

@@ -2,6 +2,8 @@
 
 The coordinator hears itself when a replica of an earlier template stops, and when one of a Job succeeds. Of other workloads'
 places it is told. Each place is offered once. Nothing here is durable: what is not known costs a decision.
+
+A successor waits up to 15 s (3 s in ``dev``) for its predecessor to stop.
 """
 
 from collections import OrderedDict

@@ -1,4 +1,9 @@
-"""A coordinator queues at the committee for each round (:mod:`veil.placement.committee.admissions`)."""
+"""A coordinator queues at the committee for each round (:mod:`veil.placement.committee.admissions`).
+
+It tells all members which rounds it has open and how many workloads wait. It opens a round only once admitted, so it spends no
+pad while it queues. One that states rounds which it does not have delays a placement in a quiet cluster by ``commit_s`` +
+``release_s``, and stops none.
+"""
 
 from collections.abc import Collection
 from statistics import median_low

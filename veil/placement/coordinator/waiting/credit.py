@@ -2,6 +2,8 @@
 
 Each decision that does not place a replica is paid off in a fixed time, and the replica may owe a few. So any day has at most
 ``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. The timer leaves some for news of room.
+
+The first search comes on top. So does one attempt whenever the replica's eligible nodes change, if they are at most 64.
 """
 
 from dataclasses import dataclass

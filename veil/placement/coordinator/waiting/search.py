@@ -2,6 +2,8 @@
 
 A replica is told that nothing fits only when each node that could take it was asked, with its figures rounded up. Later attempts
 ask a few slices each, because a waiting replica may cost few decisions (:mod:`veil.placement.coordinator.waiting.credit`).
+
+The node with a replica's data is asked at once, and so is a node that lacks a DaemonSet's replica.
 """
 
 from collections.abc import Collection
