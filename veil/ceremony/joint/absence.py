@@ -4,6 +4,15 @@ Silence proves nothing: the other dealer may be down, or be waiting for a third.
 
 But a cheat that sees the pick go against it can only stop, and a new attempt would be its new chance. So from its own coin to the
 end of its checks a dealer has all others on record as stopped. :func:`record_stop` narrows that down to those that it misses.
+
+A stop between the checks and ``reopen`` leaves no record, because the opened runs were right.
+
+A dealer that gives up is named at once. One that posts nothing, too much, an old post, another ceremony's, a payload against
+its digest or a block far in the future is named when the step's time is over: by default after 30 minutes, which in ``checked``
+begin again with each run that another dealer reports.
+
+Two reports end the attempt and delete the seeds: another hash of the block, where no coin is open yet, and another draft or
+result, if the reopened run convicts no dealer.
 """
 
 from collections.abc import Mapping

@@ -1,4 +1,8 @@
-"""Says in words how two dealers' terms differ."""
+"""Says in words how two dealers' terms differ.
+
+The terms are Veil's version, the epoch, the dealers, the number of runs, the plan, the committee with its sealing keys, the
+determinism class, and the names of the circuits with the sizes of their keys.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 

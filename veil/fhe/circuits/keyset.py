@@ -9,6 +9,9 @@ with the same polynomials and decompositions, so a machine's determinism class h
 A decryption is flooded with noise far above the output's own, so ``flooded`` wants outputs with little noise. There each output
 bit goes through one more look-up, a *wide* one. These have keys of their own with finer decompositions, and outputs are under
 another secret key than inputs.
+
+P_ERROR is 2^-64: 2^-40 would save only 4 % of the work, and 2^-128 needs N = 4096 and twice the work. For 132 bits and a sum of
+16 look-ups the optimiser finds the dimensions 834 and 654. One more than 834 pays for the ceremony's own noise.
 """
 
 import json

@@ -4,6 +4,8 @@ A *joint bit* is the exclusive or of one bit of each dealer. A value is *shared*
 to it. With P = 0 at first, each dealer in turn replaces P by P + t (V - 2 P), t being its own bit: that swaps 0 and V where t is
 1. So in the end P is the joint bit times V. In a turn, every other dealer has a term of V - 2 P, and one oblivious transfer
 shares t times that term (Gilboa 1999).
+
+Where a key holds only the lower 32 bits of a product, the dealers compute modulo 2^32.
 """
 
 from collections.abc import Generator, Mapping, Sequence

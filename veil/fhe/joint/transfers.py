@@ -13,6 +13,9 @@ Nissim and Petrank 2003). Both hold against a dealer that follows the steps; the
 
 T_j and U_j are streams under a B_j and a (B_j - A), of which the holder has one. So row i of Q is row i of T, plus d where the
 chooser's bit i is 1, and the pads are hashes of that row of Q with and without d.
+
+A pad is SHA-256 of the pair, the purpose, the place and the transfer's row, so none serves twice. A pad of more than 32 bytes
+is the stream of AES-256 under that hash.
 """
 
 import hashlib

@@ -1,4 +1,21 @@
-"""A node makes a batch of pads in the background, and committee members check it before any pad of it is used."""
+"""A node makes a batch of pads in the background, and committee members check it before any pad of it is used.
+
+A batch has these 10,747,968 bytes. Numbers are big-endian in the header, and little-endian after it::
+
+    32                    ``VLPB``, version 3, 0, 256 (2 bytes), epoch (8), the first 16 of the public key's SHA-256
+    256 x 2 x 2048 x 6    pads: A, then B; the highest 48 bits of each coefficient
+    32                    seed
+    128 x 2048 x 4        r of each answer, signed
+    128 x 2 x 2048 x 6    e1, then e2 of each answer, signed
+    128 x 2048 x 1        m of each answer, below 32
+
+Under keys of 128 bits, batches have version 2. Versions 1 and 2 hash "veil/pads-proof/1" and no version byte.
+
+Epochs whose encoding says ``"demands":"repeated"`` use version 1, the *wide* proof, with uniform blinds in [-K, K): K is 2^27
+for r, 2^42 for e1 and 2^47 for e2. Prover and verifier accept answers whose coefficients are all in [-K + S, K - S), where S is
+256 for r and 2^23 for errors. This allows noise of up to 2^54.2 in each slot: small enough for telemetry that meets a demand of
+two rows, but 2^8 times too much for a product of two pads.
+"""
 
 import hashlib
 import os
