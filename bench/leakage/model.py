@@ -3,6 +3,9 @@
 Nodes' free figures come from the packing simulation at 85 to 95 % load. One node is the target, and its figures stay put, which
 favours whoever asks. The others are drawn anew for each decision, which favours the target. Figures are in steps: every fifth
 size of the encoding. What nodes answer is what the encoding has them answer: their tables, and the slots that a demand selects.
+
+The model uses the profile ``default``, and leaves out the optimistic decisions that follow when no node fits. The tenant knows
+what is usual. Only :mod:`bench.leakage.members` counts what the committee knows of the candidates' places.
 """
 
 from collections.abc import Hashable, Iterator, Sequence

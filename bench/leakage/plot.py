@@ -1,4 +1,7 @@
-"""Draws the picture of docs/concepts/privacy.md."""
+"""Draws the picture of docs/concepts/privacy.md.
+
+``python -m bench.leakage --party worst --plot docs/concepts/privacy.svg`` writes it.
+"""
 
 from math import log
 
