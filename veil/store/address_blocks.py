@@ -5,6 +5,8 @@ keeps its block until it leaves. The search for a free one begins at a place tha
 one machine rarely meet, and the addresses of a node that has left rarely lead to the next one.
 
 Blocks exist only while the policy allows no node that would skip these events.
+
+The range itself is the operator's setting, so the chain cannot hide a site's machines.
 """
 
 from veil.store.rows import MEMBER_STATUSES
