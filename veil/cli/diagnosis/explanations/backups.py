@@ -28,7 +28,7 @@ BACKUPS: dict[str, tuple[Cause, str, str]] = {
     "BackupSecretInvalid": (
         Cause.REPOSITORY,
         "A key of the Secret is missing, unknown or wrong.",
-        "Correct the key that the message names.",
+        "Correct the key that the message names. A remote path has only letters, digits and `_./+=-`.",
     ),
     "RepositoryForbidden": (
         Cause.REPOSITORY,
@@ -38,7 +38,7 @@ BACKUPS: dict[str, tuple[Cause, str, str]] = {
     "RepositoryUnreachable": (
         Cause.REPOSITORY,
         "The backups' server does not answer, or the folder is not there.",
-        "Check the address and the network.",
+        "Check the address and the network. The node ignores HTTPS_PROXY, and follows no redirect to another server.",
     ),
     "ServerUntrusted": (
         Cause.REPOSITORY,
@@ -48,7 +48,7 @@ BACKUPS: dict[str, tuple[Cause, str, str]] = {
     "RepositoryAccessDenied": (
         Cause.REPOSITORY,
         "The backups' server refuses the login, or a request.",
-        "Check the login and its permissions.",
+        "Check the login and its permissions. The login has to list, read, write and delete.",
     ),
     "WrongPassword": (
         Cause.REPOSITORY,
@@ -74,7 +74,11 @@ BACKUPS: dict[str, tuple[Cause, str, str]] = {
         "restic could not read some files. Files that were deleted meanwhile do not count.",
         "Remove or repair the files named.",
     ),
-    "CopyTooLarge": (Cause.REPOSITORY, "The backup exceeds the claim's size, or another limit.", "Raise the size."),
+    "CopyTooLarge": (
+        Cause.REPOSITORY,
+        "The backup exceeds the claim's size, or another limit.",
+        "Raise the size. A backup that exceeds the claim stays, and backups count as failing until a later one fits.",
+    ),
     "RestoreIncomplete": (
         Cause.REPOSITORY,
         "Some files of the backup are lost.",

@@ -30,7 +30,8 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "ImageNotSigned": (
         Cause.IMAGE,
         "The cluster runs only signed images, and none of its signers has signed this one.",
-        "Have a signer that the message names run `cosign sign` on the image's digest. `veil policy signers` lists them.",
+        "Have a signer that the message names run `cosign sign` on the image's digest. `veil policy signers` lists them. "
+        "If only an index is signed and its tag has moved, name the image by its digest.",
     ),
     "ImageRefusedByNode": (
         Cause.IMAGE,

@@ -12,7 +12,7 @@ RULES: dict[str, tuple[Cause, str, str]] = {
         Cause.NONE_FITS,
         "Its replicas start all at once or not at all, and there are places for only some of them. Veil has given these back.",
         "Ask for fewer or smaller replicas, or add a node. `veil fits -f FILE` says for how many there is a place. Veil retries "
-        "with growing pauses.",
+        "with growing pauses. It tries at once when you scale the workload, or a node becomes eligible.",
     ),
     "HoldExpired": (
         Cause.COMMITTEE_BUSY,
