@@ -20,11 +20,6 @@ def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
-        "../how-to/connect-workloads.md": {
-            "Fields of a Service": kind_pages.fields("Service"),
-            "Fields of a NetworkPolicy": kind_pages.fields("NetworkPolicy"),
-        },
-        "../how-to/publish-a-web-site.md": {"Fields of an Ingress": kind_pages.fields("Ingress")},
         "readers.md": {"By request": _requests()},
         "conditions.md": _reasons(),
         "kubernetes-fields.md": kubernetes_page.tables(),

@@ -1,4 +1,4 @@
-"""Makes the table of a kind's fields from its schema, and a page around it for kinds that no how-to describes."""
+"""Makes the pages of kinds that no how-to describes. Veil's own kinds get a table of their fields, from their schemas."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,9 +15,7 @@ A Workload runs containers in a number of replicas. Veil chooses a node for each
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete workload/NAME` deletes it.
-- [template.md](template.md) lists the fields of `spec.template`, and the status of each replica.
-- [conditions.md](conditions.md) lists the conditions and reasons of its status. `veil why workload/NAME` explains them.
+- [Run a workload](../how-to/run-a-workload.md) has the commands, and [template.md](template.md) the fields of `spec.template`.
 - A change of `replicas` does not restart running replicas. A change of the template replaces them, as `strategy` says.
 - A Workload with `parallelism` and `template.backoffLimit` is a Job, as in Kubernetes. Its first failed replica stops the others.
   Once it has finished, a change of its deadline, `backoffLimit`, policies, `parallelism`, `placement` or labels runs nothing, and
@@ -33,10 +31,8 @@ A Namespace is a group of objects with an owner. Other accounts can write in it 
 
 {example}
 
-- The first account that applies a Namespace owns it. `veil namespace rights transfer` gives it to another account.
-- Its **home nodes** receive the status, logs and sealed parts of all its objects. `veil get` and `veil logs` ask one of them.
-  Name up to three, so that the namespace works while one is down. By default, the node that you apply it to is the only one.
-- [Share a namespace](../how-to/share-a-namespace.md) shows how other organisations read and write in it.
+Its **home nodes** receive the status, logs and sealed parts of all its objects. Name up to three, so that the namespace works
+while one is down; `veil get nodes -o yaml` has their `peerID`. Its owner can [share it](../how-to/share-a-namespace.md).
 """
 
 
@@ -46,25 +42,23 @@ A CronJob starts a Workload on a schedule. Each run is a Workload of its own, na
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it, also in [Kubernetes'
-  form](../how-to/come-from-kubernetes.md). `veil delete cronjob/NAME` deletes it and its runs.
-- `veil get workloads -l veil.dev/cronjob=NAME` lists the runs. `veil logs workload/RUN` shows the output of a run.
+- `veil get workloads -l veil.dev/cronjob=NAME` lists the runs. `veil delete cronjob/NAME` deletes them too.
 - If the next run is due within 15 minutes, a run names it in the label `veil.dev/next-run`, and
   [leaves it its places](../concepts/placement.md#a-place-outlives-its-replica).
-- The first home node that is alive starts the runs. While all home nodes are down, no run starts. The last missed run
-  starts late, unless `startingDeadlineSeconds` has passed.
+- The first home node that is alive starts the runs. While all home nodes are down, no run starts.
 - The whole object is sealed to the home nodes. A run is as public as any other Workload with the same settings.
 """
 
 AUTOSCALER = """# HorizontalPodAutoscaler
 
 A HorizontalPodAutoscaler sets the number of replicas of a Deployment, a StatefulSet or a Workload by their use of CPU or memory.
-Veil accepts and shows `autoscaling/v2` and `autoscaling/v1`.
+Veil accepts and shows `autoscaling/v2` and `autoscaling/v1`, and `veil explain hpa.spec` has their fields.
 
-{example}
+Create one with `kubectl autoscale`, or from [a manifest](../../manifests/autoscaler.yaml). `veil get hpa` shows use and targets.
+Deleting it leaves the replicas as they are.
 
-- `veil apply -f FILE`, `kubectl apply -f FILE` and `kubectl autoscale` create it. `veil get hpa` shows use and targets, and
-  `veil describe hpa NAME` its conditions. `veil delete hpa/NAME` deletes it and leaves the replicas as they are.
+- **Leave `replicas` out of the workload's manifest.** Otherwise each `apply` overwrites the number, with a warning.
+  A [GitSource](gitsource.md) only warns, unless the number is or becomes 0.
 - The first home node that is alive acts. Its operator needs the right to write in the namespace, and
   pays for one transaction with each change.
 - The object is sealed to the home nodes. Its status is there too, for accounts that may view the namespace. **The number of
@@ -88,13 +82,6 @@ Where a workload may run on nodes of other organisations, each new replica count
 [hourly limit](../concepts/placement.md#limits-on-asking-other-organisations-nodes). All autoscalers of a namespace together use
 at most half of it, which leaves the rest for rollouts and repairs. Their unused share adds up for a day: by default they can add
 96 replicas at once, and then 4 an hour. `minReplicas` is reached in any case.
-
-## The workload's own `replicas`
-
-| the workload's manifest | `veil apply`, `kubectl apply` | a [GitSource](gitsource.md) |
-|---|---|---|
-| has no `replicas` | The number stays. | The number stays. |
-| has `replicas` | The number is overwritten; a home node warns. | The number stays, unless it is or becomes 0; an event warns. |
 
 ## Conditions
 
@@ -124,40 +111,34 @@ def pages() -> dict[str, str]:
     return {
         "workload.md": _kind("Workload", WORKLOAD, "hello.yaml", without="spec.template"),
         "cronjob.md": _kind("CronJob", CRONJOB, "cronjob.yaml", without="spec.workload"),
-        "autoscaler.md": _kind("HorizontalPodAutoscaler", AUTOSCALER, "autoscaler.yaml", lists=True),
+        "autoscaler.md": f"{AUTOSCALER}\n{MADE}\n",
         "namespace.md": _kind("Namespace", NAMESPACE, "namespace.yaml"),
     }
 
 
-def fields(kind: str, without: str = "", *, lists: bool = False) -> list[list[str]]:
-    """Returns the table of a kind's fields, head first; with ``lists`` also the fields of lists' items.
-
-    Fields that repeat those of an earlier one are listed once.
-    """
-    listed: dict[str, str] = {}
+def _fields(kind: str, without: str) -> list[list[str]]:
+    """Returns the table of a kind's fields, head first."""
 
     def rows(part: dict[str, Any], path: str) -> Iterator[list[str]]:
         for name, below in part.get("properties", {}).items():
             here = f"{path}.{name}"
-            first = listed.setdefault(repr(below["properties"]), here) if "properties" in below else here
-            yield [f"`{here}`", _type(below), cell(_said(below) + ("" if first == here else f" Fields as in `{first}`."))]
-            if first == here and here != without and name != "conditions":
+            yield [f"`{here}`", _type(below), cell(_said(below))]
+            if here != without and name != "conditions":
                 yield from rows(below, here)
-                yield from rows(below.get("items", {}) if lists else {}, f"{here}[]")
 
     parts = schema(kind)["properties"]
     return [["field", "type", "meaning"], *rows(parts["spec"], "spec"), *rows(parts.get("status", {}), "status")]
 
 
-def _kind(kind: str, introduction: str, manifest: str, without: str = "", *, lists: bool = False) -> str:
+def _kind(kind: str, introduction: str, manifest: str, without: str = "") -> str:
     example = f"```yaml\n{(MANIFESTS / manifest).read_text().strip()}\n```"
-    return f"{introduction.format(example=example)}\n## Fields\n\n{MADE}\n\n{table(fields(kind, without, lists=lists))}"
+    return f"{introduction.format(example=example)}\n## Fields\n\n{MADE}\n\n{table(_fields(kind, without))}"
 
 
 def _type(part: dict[str, Any]) -> str:
     kind: str | list[str] = part.get("type", "object")
     if isinstance(kind, list):
-        return "quantity" if kind == ["string", "integer", "number"] else " or ".join(kind)
+        return " or ".join(kind)
     return f"list of {_type(part['items'])}s" if kind == "array" and "items" in part else kind
 
 
