@@ -30,7 +30,7 @@ def start_api_server(control: KubernetesMachine) -> None:
         "service-cluster-ip-range": SERVICES,
         "authorization-mode": "Node,RBAC",
         "enable-admission-plugins": "NodeRestriction",
-        "feature-gates": "SizeBasedListCostEstimate=false",  # it needs a newer etcd than conda-forge has
+        "feature-gates": "SizeBasedListCostEstimate=false,WatchList=false",  # they need a newer etcd than conda-forge has
         "client-ca-file": "ca.crt",
         "tls-cert-file": "apiserver.crt",
         "tls-private-key-file": "apiserver.key",
