@@ -218,8 +218,10 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     def _rounded_up(self, resource: ResourceScale, figure: int) -> int:
         if figure < 0 or figure > resource.maximum:
+            as_written = f" ({resource.maximum / GIB:g}Gi)" if resource.name.endswith("_bytes") else ""
             raise LimitExceeded(
-                f"one replica asks for more {resource.name} than this key epoch can encode: at most {resource.maximum}",
+                f"one replica asks for more {resource.name} than this key epoch can encode: "
+                f"at most {resource.maximum}{as_written}",
                 hint="ask for less, or hold a key ceremony with larger sizes",
             )
         return bisect_left(resource.sizes, figure)

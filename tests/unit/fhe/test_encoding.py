@@ -263,6 +263,8 @@ def test_too_large_a_demand_is_refused_without_its_figure() -> None:
     with pytest.raises(LimitExceeded, match="at most 32000") as refusal:
         ENCODING.slots(figures(32_001, 0))
     assert "32001" not in str(refusal.value)
+    with pytest.raises(LimitExceeded, match=r"at most \d+ \(\d+Gi\)"):
+        ENCODING.slots(figures(0, 1 << 50))
     with pytest.raises(LimitExceeded):
         ENCODING.slots(figures(-1, 0))
 

@@ -34,7 +34,11 @@ if TYPE_CHECKING:
 @click.option("--timestamps", is_flag=True, help="start each line with its time (UTC, to half a second)")
 @click.option("-p", "--previous", is_flag=True, help="print the log from before the container's last restart")
 @click.option("-c", "--container", default="", help="the container, if the instance has several")
-@click.option("--prefix/--no-prefix", default=None, help="start each line with the instance's name (default: for several)")
+@click.option(
+    "--prefix/--no-prefix",
+    default=None,
+    help="start each line with the instance's name (default: for KIND/NAME or -l with several)",
+)
 @selector_option
 @namespace_option
 @click.pass_obj
