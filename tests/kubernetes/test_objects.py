@@ -324,7 +324,11 @@ async def test_strict_validation_and_pod_security_take_every_example_and_every_f
     given.apply({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "kata"}, "handler": "kata"})
     instances = [instance_of(obj) for obj in examples()]
     refused = {one.workload: why for one in instances if (why := refusal(one.resources.needs, HERE.settings))}
-    assert refused == {"web": "a hostPort"}
+    assert refused == {
+        "count": "an image of a registry that is not in VEIL_REGISTRY_HOSTS",
+        "tasks": "the slots of a TaskPool",
+        "web": "a hostPort",
+    }
     written = [objects_of(one, HERE) for one in instances if one.workload not in refused]
     assert len(written) >= 7
     server = {name: value for name, value in every_field().items() if name not in ("backoffLimit", "podFailurePolicy")}
