@@ -160,6 +160,7 @@ class FakeDrainer:
         self.faults: list[VeilError] = []
         self.left: list[list[Obj]] = []
         self.asked: list[str] = []
+        self.staying: list[str] = []
         self.evicted: list[tuple[str, str, bool]] = []
         self.here: set[str] = set()
         """Names of what can be evicted; it is gone when it is asked for again."""
@@ -178,7 +179,8 @@ class FakeDrainer:
         self.asked.append(node["metadata"]["name"])
         if self.faults:
             raise self.faults.pop(0)
-        return {"kind": "Drain", "apiVersion": API_VERSION, "left": self.left.pop(0) if self.left else []}
+        left = self.left.pop(0) if self.left else []
+        return {"kind": "Drain", "apiVersion": API_VERSION, "left": left, "staying": self.staying}
 
 
 class FakePreviewer:

@@ -83,7 +83,7 @@ class Draining:
         return [self._shown(one) for one in self._left()]
 
     def drain(self, node: Obj) -> Obj:
-        """Goes on with the drain for :data:`ASKED_S`, and returns what is left to wait for. Raises Conflict, Forbidden.
+        """Goes on with the drain for :data:`ASKED_S`, and returns what is left to wait for, and what stays. Raises Conflict, Forbidden.
 
         A node that has left ends everything by itself: of that, too, this tells what has not stopped yet.
         A node is drained by its own people, through its own API.
@@ -98,7 +98,9 @@ class Draining:
             )
         self._asked_s = self._clock.monotonic_s()
         self._take_turns()
-        return {"kind": "Drain", "apiVersion": "veil.dev/v1alpha1", "left": self.leaving()}
+        leaving = {one.key for one in self._left()}
+        staying = sorted(_name(one) for one in self._placed.bindings() if one.key not in leaving and not self._has_ended(one))
+        return {"kind": "Drain", "apiVersion": "veil.dev/v1alpha1", "left": self.leaving(), "staying": staying}
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
         """Ends one Instance here; another node takes it. Asked again it says the same until nothing of it is here: NotFound.

@@ -317,6 +317,14 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
     assert served.writer.cordoned == [("node-1", True)]
 
 
+async def test_drain_names_what_stays(served: FakeNode, veil: Veil) -> None:
+    served.store.put(a_node())
+    served.drainer.staying = ["shop/db-1-0"]
+    ran = await veil("node", "drain", "node-1")
+    assert (ran.code, ran.out) == (0, "node/node-1 cordoned\nnode/node-1 drained\n")
+    assert "and stay: shop/db-1-0" in ran.err
+
+
 async def test_drain_gives_up_and_says_why(served: FakeNode, veil: Veil) -> None:
     served.store.put(a_node(cordoned=True))
     served.drainer.left = [[left("Moving", "NoNodeFits")]] * 9

@@ -58,8 +58,10 @@ async def test_what_belongs_to_the_node_stays_until_the_node_leaves(drained: Dra
     drained.belongs = True
     drained.placed.held[0] = binding(0, "superseded")
     assert (drained.left(), drained.moving) == ([("web-1-0", "Stopping", "")], [])
+    drained.placed.statuses[binding(2).key] = InstanceStatus(phase="Succeeded")
+    assert drained.ask()["staying"] == [f"{binding(1).namespace}/web-1-1"]
     drained.status = "Leaving"
-    assert len(drained.left()) == 3
+    assert (len(drained.left()), drained.ask()["staying"]) == (2, [])
 
 
 async def test_what_the_node_has_no_room_for_may_go_at_any_time(drained: Drained) -> None:

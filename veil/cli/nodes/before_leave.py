@@ -48,7 +48,7 @@ def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
         while True:
             waited_s = time.monotonic() - began_s
             try:
-                left = ask(client, name)
+                left = ask(client, name)["left"]
             except NotFound:
                 return  # it has read that it is gone, and serves itself no more
             except Conflict:

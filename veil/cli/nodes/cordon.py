@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection, parse_duration
+from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, F, optional_directory_option, print_call_option, prints_call, registry_read
 
 if TYPE_CHECKING:
@@ -51,29 +52,31 @@ def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None
 def drain(connection: NodeConnection, node: str, timeout: str, directory: Path | None) -> None:
     """Cordon NODE, and move its replicas to other nodes one at a time, each with its grace period.
 
-    A replica stops here once another node is ready to start it. A replica that fits nowhere else stays, and so does one that has
-    finished. If you interrupt the command, the node stays cordoned. Run it with NODE's own kubeconfig or --dir.
+    A replica stops here once another node is ready to start it. One that fits nowhere else keeps running, and the command
+    waits for it. Finished replicas, those with data here and those of DaemonSets stay. If you interrupt the command, the node
+    stays cordoned. Run it with NODE's own kubeconfig or --dir.
     """
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
     with client_of(connection, directory) as client:
         _cordon(client, node, cordoned=True)
         said: dict[str, str] = {}
-        while left := ask(client, node):
+        while left := (answer := ask(client, node))["left"]:
             said = say(left, said)
             if time.monotonic() >= deadline_s:
                 raise waits_in_vain(node, left, limit_s, "drain again to continue, or `veil node uncordon` to let it work again")
             time.sleep(POLL_S)
+    if staying := answer.get("staying"):
+        print_warning(f"these replicas have their data on {node} or belong to a DaemonSet, and stay: {', '.join(staying)}")
     click.echo(f"node/{node} drained")
 
 
-def ask(client: "BlockingClient", node: str) -> list[dict[str, Any]]:
-    """Has the node go on with its drain, and returns what is left there."""
+def ask(client: "BlockingClient", node: str) -> dict[str, Any]:
+    """Has the node go on with its drain, and returns its answer. An older node's lacks ``staying``."""
     from veil.client.kinds import NODES
     from veil.client.requests import subresource
 
-    left: list[dict[str, Any]] = client.send(subresource(NODES, node, "drain"))["left"]
-    return left
+    return client.send(subresource(NODES, node, "drain"))
 
 
 def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
