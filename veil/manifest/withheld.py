@@ -7,7 +7,7 @@ from veil.types import Obj
 WITHHELD = "veil.dev/withheld"
 """The annotation that names the parts of an object (template, resources, spec) that this node is not allowed to read.
 
-``labels`` is there while the node lacks the annex of the object's envelope."""
+``labels`` is there while the node lacks the annex of the object's envelope, and ``strategy`` while it lacks a Workload's body."""
 
 
 def withheld_from(obj: Obj | None) -> frozenset[str]:
@@ -23,6 +23,7 @@ def spec_without(parts: frozenset[str], obj: Obj) -> Obj:
     spec: Obj = deepcopy(obj.get("spec") or {})
     if "template" in parts:
         spec.pop("template", None)
+    if parts & {"template", "strategy"}:
         spec.pop("strategy", None)
     if "resources" in parts:
         template = spec.get("template") or {}

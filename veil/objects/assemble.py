@@ -50,7 +50,7 @@ def assemble(
     """
     spec = plain_lists(envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None)))
     applied = record.spec if record else None
-    withheld = _withheld(envelope, spec, resources) + (["labels"] if envelope.annex else [])
+    withheld = _withheld(envelope, spec, body, resources) + (["labels"] if envelope.annex else [])
     return with_spec(row, envelope, spec, live, withheld=withheld, record=applied, resources=resources)
 
 
@@ -106,7 +106,7 @@ def with_metadata(obj: Obj, row: ObjectRow, envelope: Envelope, notes: ObjectNot
     return {**obj, "metadata": metadata}
 
 
-def _withheld(envelope: Envelope, spec: Obj, resources: Resources | None) -> list[str]:
+def _withheld(envelope: Envelope, spec: Obj, body: Body | None, resources: Resources | None) -> list[str]:
     if envelope.kind in HOMES_KINDS:
         return [] if spec else ["spec"]
     gaps = []
@@ -114,4 +114,6 @@ def _withheld(envelope: Envelope, spec: Obj, resources: Resources | None) -> lis
         gaps.append("template")
     if envelope.resources and resources is None:
         gaps.append("resources")
+    if envelope.kind == "Workload" and envelope.body and body is None:
+        gaps.append("strategy")
     return gaps

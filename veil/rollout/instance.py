@@ -8,6 +8,7 @@ from veil.manifest.ending import RECORD, ended, is_to_end
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.values.conditions import find_condition
+from veil.manifest.withheld import withheld_from
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
 from veil.rollout.pod_identity import ONCE, SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
@@ -64,6 +65,7 @@ def desired_of(workload: Obj) -> Desired:
         generation=int(generation),
         replicas=replicas,
         strategy=strategy_of(spec),
+        knows_strategy="strategy" not in withheld_from(workload),
         ends=is_to_end(spec),
         paused=bool(spec.get("paused")) and not stops,
         parallelism=spec.get("parallelism"),
@@ -102,9 +104,11 @@ def _ready_since_s(instance: Obj) -> float:
     return datetime.fromisoformat(since).timestamp() if since else 0.0
 
 
-def _one_after_the_other(spec: Obj) -> bool:
-    """True if an old Instance has to have stopped before its successor begins."""
-    return bool(spec.get("ordered") or spec.get("together")) or strategy_of(spec).type is StrategyType.RECREATE
+def _one_after_the_other(workload: Obj) -> bool:
+    """True if an old Instance may have to have stopped before its successor begins."""
+    spec = workload.get("spec", {})
+    may_recreate = strategy_of(spec).type is StrategyType.RECREATE or "strategy" in withheld_from(workload)
+    return bool(spec.get("ordered") or spec.get("together")) or may_recreate
 
 
 def observed_of(instance: Obj) -> Observed:
@@ -139,7 +143,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
             "labels": {**metadata.get("labels", {}), **instance_labels(name, generation, replica)},
             "ownerReferences": [owner],
             **({"annotations": marks} if is_bare(workload.get("spec", {})) else {}),
-            **({"finalizers": [STOPPED]} if _one_after_the_other(workload.get("spec", {})) else {}),
+            **({"finalizers": [STOPPED]} if _one_after_the_other(workload) else {}),
         },
         "spec": {"workload": name, "generation": generation, "replica": replica},
     }

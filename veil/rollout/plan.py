@@ -8,7 +8,8 @@ An Instance is *gone* once its object is gone. One that is Terminating still is 
 one stopped first) and not there for the surge of ``RollingUpdate``, as in Kubernetes: else one lost node could stop a rollout.
 
 Instances that have ended stay as long as their Workload, for their logs. Of a paused Workload nothing new is begun, but for
-replicas that the present template lacks while nothing else runs.
+replicas that the present template lacks while nothing else runs. A rollout also pauses while its strategy is unknown: a guess
+could start a second writer beside the one that ``Recreate`` would have stopped.
 """
 
 from collections.abc import Collection
@@ -45,7 +46,8 @@ def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
         idle = [one for one in _alive(keep) if not one.has_ended]
         has_run_again = desired.is_over and bool(current)  # otherwise the old ones are the run that has ended
         return _removal([*surplus, *idle, *(one for one in _alive(old) if has_run_again or not one.has_ended)])
-    if desired.paused and (old or not (keep if desired.goes_by_number else current)):
+    is_paused = desired.paused and (old or not (keep if desired.goes_by_number else current))
+    if is_paused or (old and not desired.knows_strategy):
         templates = ([one for one in _alive(observed) if one.generation == of] for of in {one.generation for one in observed})
         return _removal([one for alike in templates for one in surplus_of(desired, alike)])
     if stops_first or sum(one.is_placed for one in _alive(keep)) >= desired.replicas:

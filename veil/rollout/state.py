@@ -15,6 +15,8 @@ class Desired:
     generation: int
     replicas: int
     strategy: Strategy = field(default_factory=Strategy)
+    knows_strategy: bool = True
+    """False while this node cannot fetch the strategy, and ``strategy`` is only the default."""
     ends: bool = False
     """True if its instances are to end by themselves."""
     paused: bool = False

@@ -37,6 +37,9 @@ from veil.objects.assemble import assemble
 from veil.objects.canonical import make_envelope
 from veil.objects.placements import placements
 from veil.objects.split import split
+from veil.rollout.instance import STOPPED, desired_of, new_instance
+from veil.rollout.plan import next_step
+from veil.rollout.state import Observed, RolloutStep
 from veil.store.objects import Gone
 from veil.store.rows import LogRow, ObjectRow
 from veil.types import Address, Digest, Generation, Obj, Shard, Term
@@ -445,6 +448,19 @@ def test_an_assembled_object_is_what_was_taken_apart() -> None:
     assert whole["metadata"]["generation"] == 3
     assert whole["metadata"]["annotations"] == {"veil.dev/template-generation": "2"}
     assert admissible(whole, whole, "Strict")[0].spec == whole["spec"], "once is as good as twice"
+
+
+def test_a_rollout_waits_for_the_body_that_has_its_strategy() -> None:
+    parts = admissible(a_workload(replicas=1, strategy={"type": "Recreate"}), None, "Strict")[0].parts
+    envelope = make_envelope(parts, uid=bytes(16), body=bytes(32))
+    lacking, whole = (assemble(row(), envelope, body, None, None) for body in (None, parts.body))
+    old = [Observed(name="old", generation=1, replica=0, phase="Running", ready=True, node="a")]
+    assert next_step(desired_of(lacking), old) == RolloutStep()
+    assert next_step(desired_of(whole), old) == RolloutStep(remove=("old",))
+    assert next_step(desired_of(lacking), []) == RolloutStep(create=((2, 0),)), "a lost replica is still replaced"
+    assert new_instance(lacking, 2, 0)["metadata"]["finalizers"] == [STOPPED]
+    lacking["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    assert next_step(desired_of(lacking), old) == RolloutStep(remove=("old",))
 
 
 def test_what_a_node_may_not_read_is_left_out_and_named() -> None:

@@ -83,7 +83,7 @@ async def test_parts_that_nobody_has_are_asked_for_until_somebody_does(world: Wo
     world.network.partition([world.identity.peer_id], [world.other.peer_id])
     with pytest.raises(MeshUnavailable):
         await world.reader.sync()
-    assert withheld_from(hello(world)) == {"template", "resources"}
+    assert withheld_from(hello(world)) == {"template", "resources", "strategy"}
     assert world.reader.incomplete == 1
     world.network.heal()
     await world.reader.sync()
