@@ -155,45 +155,45 @@ class KubernetesSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupSettings:
-    """Where the copies of this node's claims may go, and what they may cost it."""
+    """Where the backups of this node's claims may go, and what they may cost it."""
 
     folders: tuple[Path, ...] = _setting(
-        "VEIL_BACKUP_FOLDERS", "folders in which namespaces may keep copies of their claims, comma separated", value.paths, ()
+        "VEIL_BACKUP_FOLDERS", "folders in which namespaces may keep backups of their claims, comma separated", value.paths, ()
     )
     folder_gib: int = _setting(
         "VEIL_BACKUP_FOLDER_GIB",
-        "size of the copies that each namespace may keep in such a folder",
+        "size of the backups that each namespace may keep in such a folder",
         value.between(1, 1 << 20),
         100,
     )
     hosts: tuple[str, ...] = _setting(
         "VEIL_BACKUP_HOSTS",
-        "S3 and SFTP servers that copies may go to besides public ones: names, *.names, addresses and networks, comma "
+        "S3 and SFTP servers that backups may go to besides public ones: names, *.names, addresses and networks, comma "
         "separated, or * for all",
         value.hosts,
         (),
     )
-    restic: str = _setting("VEIL_BACKUP_RESTIC", "the program that makes copies: restic 0.14 or newer", str, "restic")
+    restic: str = _setting("VEIL_BACKUP_RESTIC", "the program that makes backups: restic 0.14 or newer", str, "restic")
     mib_per_s: int = _setting(
-        "VEIL_BACKUP_MIB_PER_S", "bandwidth of one copy or restore, each way; 0 for no limit", value.between(0, 1 << 20), 32
+        "VEIL_BACKUP_MIB_PER_S", "bandwidth of one backup or restore, each way; 0 for no limit", value.between(0, 1 << 20), 32
     )
-    at_once: int = _setting("VEIL_BACKUP_AT_ONCE", "how many copies and restores run at a time", value.between(1, 64), 2)
+    at_once: int = _setting("VEIL_BACKUP_AT_ONCE", "how many backups and restores run at a time", value.between(1, 64), 2)
     timeout_s: int = _setting(
-        "VEIL_BACKUP_TIMEOUT_S", "how long one copy or restore may take", value.between(1, 7 * 86400), 6 * 3600
+        "VEIL_BACKUP_TIMEOUT_S", "how long one backup or restore may take", value.between(1, 7 * 86400), 6 * 3600
     )
     stall_s: int = _setting(
-        "VEIL_BACKUP_STALL_S", "how long a copy or restore waits for a silent repository", value.between(1, 86400), 300
+        "VEIL_BACKUP_STALL_S", "how long a backup or restore waits for a silent repository", value.between(1, 86400), 300
     )
     check_mib: int = _setting(
         "VEIL_BACKUP_CHECK_MIB",
-        "how much of a repository is read back after each copy; of a larger one, a random part of this size",
+        "how much of a repository is read back after each backup; of a larger one, a random part of this size",
         value.between(64, 1 << 30),
         1024,
     )
     memory_mib: int = _setting("VEIL_BACKUP_MEMORY_MIB", "memory that each restic may use", value.between(512, 1 << 20), 2048)
     free_mib: int = _setting(
         "VEIL_BACKUP_FREE_MIB",
-        "a copy or restore stops when a disk that it writes to has less free space than this",
+        "a backup or restore stops when a disk that it writes to has less free space than this",
         value.between(0, 1 << 30),
         1024,
     )

@@ -89,12 +89,12 @@ groups:
       - alert: VeilBackupOld
         expr: veil_backup_age_seconds > 2 * veil_backup_period_seconds
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.namespace }}/{{ $labels.claim }} has missed two copies: `veil backup list pvc/{{ $labels.claim }}`"}
+        annotations: {summary: "{{ $labels.namespace }}/{{ $labels.claim }} has missed two backups: `veil backup list pvc/{{ $labels.claim }}`"}
       - alert: VeilBackupStopped
         expr: veil_backup_stopped == 1 unless veil_backup_failing == 1
         for: 30m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.namespace }}/{{ $labels.claim }} gets no copies: `veil get pvc {{ $labels.claim }} -o yaml`"}
+        annotations: {summary: "{{ $labels.namespace }}/{{ $labels.claim }} gets no backups: `veil get pvc {{ $labels.claim }} -o yaml`"}
       - alert: VeilBackupFailing
         expr: veil_backup_failing == 1
         for: 30m

@@ -13,6 +13,8 @@ from veil.store.journal.restarts import NO_END, RestartRow, RunEnd
 
 BACKOFF_FIRST_S = 10.0
 BACKOFF_MAX_S = 300.0
+"""The longest pause before another attempt, also after an eviction."""
+
 BACKOFF_RESET_S = 600.0
 REFUSED_FIRST_S = 1.0
 REFUSED_MAX_S = 30.0

@@ -1,4 +1,4 @@
-"""The API records the rules for copies that annotations ask for, and asks a source for everything else about copies."""
+"""The API records the rules for backups that annotations ask for, and asks a source for everything else about backups."""
 
 from typing import Protocol
 
@@ -13,22 +13,22 @@ from veil.types import Obj
 
 
 class BackupSource(Protocol):
-    """Answers about one claim's copies. Each method returns a BackupReport, and raises NotFound for a claim without a rule."""
+    """Answers about one claim's backups. Each method returns a BackupReport, and raises NotFound for a claim without a rule."""
 
     def report(self, namespace: str, name: str) -> Obj:
         """Returns what is recorded, and how the jobs fare that this node follows."""
         ...
 
     async def listed(self, namespace: str, name: str) -> Obj:
-        """Returns the report with the repository's copies, or with the recorded ones and a note why."""
+        """Returns the report with the repository's backups, or with the recorded ones and a note why."""
         ...
 
     def copy_now(self, namespace: str, name: str) -> Obj:
-        """Starts a copy. Raises Conflict."""
+        """Starts a backup. Raises Conflict."""
         ...
 
     async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
-        """Orders a restore of the copy that ``at`` names.
+        """Orders a restore of the backup that ``at`` names.
 
         Raises NotFound, Conflict, InvalidInput, or RestoreNeedsConfirmation unless it is ``confirmed``. Nothing is changed then.
         """
@@ -58,5 +58,5 @@ async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: O
         store.delete(RECORD, namespace, name)
     rules = backup_rules(obj).values()
     missing = sorted({rule.secret for rule in rules if store.find("Secret", namespace, rule.secret) is None})
-    problems = [f"no copies are made: {rule.problem}" for rule in rules if rule.problem]
-    return (*problems, *(f"no copies are made until there is a Secret {name} in namespace {namespace}" for name in missing))
+    problems = [f"no backups are made: {rule.problem}" for rule in rules if rule.problem]
+    return (*problems, *(f"no backups are made until there is a Secret {name} in namespace {namespace}" for name in missing))

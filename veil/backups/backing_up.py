@@ -52,14 +52,14 @@ async def make_copy(
     copies, unproven = await session.snapshots() or ((), ())
     new = [one for one in copies if one not in before]  # a tag changes the id
     if not new:
-        raise BackupFailed(BackupReason.DAMAGED, f"{session.repository.shown} does not list the copy that was just made")
+        raise BackupFailed(BackupReason.DAMAGED, f"{session.repository.shown} does not list the backup that was just made")
     staying = kept(copies, new[-1], keep)
     warning = ""
     if surplus := [*(one.id for one in copies if one not in staying), *unproven]:
         try:
             await _succeed(session, "forget", "--prune", "--", *surplus)
         except BackupFailed as failure:
-            warning = f"older copies may still take room: {failure.message}"
+            warning = f"older backups may still take room: {failure.message}"
     return MadeBackup(copy=new[-1], kept=staying, added_bytes=summary.data_added, warning=warning)
 
 
@@ -83,7 +83,7 @@ async def _snapshot(session: ResticSession, directory: Path, progress: Callable[
     if outcome.code not in (0, _EXIT_UNREAD) or not summary.snapshot_id:
         raise session.failure(outcome)
     if outcome.code and (unread := await asyncio.to_thread(_unread, outcome, directory)):
-        with contextlib.suppress(BackupFailed):  # it is not listed, and the next copy removes it otherwise
+        with contextlib.suppress(BackupFailed):  # it is not listed, and the next backup removes it otherwise
             await session.run("forget", "--", summary.snapshot_id)
         raise BackupFailed(BackupReason.COPY_INCOMPLETE, f"restic could not read {named(unread)}")
     progress(summary.total_bytes_processed, summary.total_bytes_processed)

@@ -6,7 +6,7 @@ To make one takes :data:`CHECKED`, which ruff lets only :mod:`veil.node.backups.
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.backups.secret import ClaimRepository
+from veil.backups.repositories import ClaimRepository
 
 
 class _Proof:
@@ -26,6 +26,6 @@ class ListableClaim:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalClaim(ListableClaim):
-    """Is a claim whose data this node may copy or replace."""
+    """Is a claim whose data this node may back up or replace."""
 
     directory: Path

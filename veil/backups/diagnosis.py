@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.jail import EXIT_UNCONFINED
-from veil.backups.secret import ClaimRepository, S3Place
+from veil.backups.repositories import ClaimRepository, S3Place
 from veil.printable import printable
 
 QUOTED_MAX = 240

@@ -1,4 +1,4 @@
-"""Makes, lists and restores the copies of claims on one node."""
+"""Makes, lists and restores the backups of claims on one node."""
 
 import asyncio
 import contextlib
@@ -15,10 +15,10 @@ from veil.backups.backing_up import make_copy
 from veil.backups.checked_claims import ListableClaim, LocalClaim
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.folders import repository_folder
+from veil.backups.repositories import ClaimRepository, FolderPlace
 from veil.backups.restoring import restore_copy, restore_obstacle
-from veil.backups.secret import ClaimRepository, FolderPlace
 from veil.backups.session import ResticSession
-from veil.backups.snapshots import KEEP_MAX, SERIES, MadeBackup, RestoredBackup, StoredBackup, chosen
+from veil.backups.snapshots import SERIES, SNAPSHOTS_MAX, MadeBackup, RestoredBackup, StoredBackup, chosen
 from veil.config import BackupSettings
 from veil.errors import InvalidInput
 from veil.outbound.hosts import Hosts
@@ -29,7 +29,7 @@ LIST_TIMEOUT_S = 120
 """How long a list may take. A person waits for it."""
 
 LISTS_AT_ONCE = 2
-"""How many lists run at a time. They do not wait for copies, which can take hours."""
+"""How many lists run at a time. They do not wait for backups, which can take hours."""
 
 Progress = Callable[[int, int], None]
 """Gets the bytes that are done, and those of the whole."""
@@ -43,7 +43,7 @@ class BackupEngine:
     """A node has one. ``home`` is a directory of its own, for what restic needs while it runs.
 
     All methods raise BackupFailed and may be cancelled. ``own`` says that the namespace is the operator's, whose server may be
-    in a private network. The caller limits how many copies and restores run at a time.
+    in a private network. The caller limits how many backups and restores run at a time.
     """
 
     def __init__(self, settings: BackupSettings, home: Path) -> None:
@@ -63,13 +63,13 @@ class BackupEngine:
         progress: Progress | None = None,
         own: bool = False,
     ) -> MadeBackup:
-        """Copies the claim, checks the repository, and then forgets all but ``keep`` copies. Makes the repository if needed.
+        """Backs up the claim, checks the repository, and then forgets all but ``keep`` backups. Makes the repository if needed.
 
         ``series`` tells claims of one name apart (:data:`veil.backups.snapshots.EARLIER_SERIES`). ``size_bytes`` is the claim's
-        size, if it is known: the result then says whether the copy fits into it.
+        size, if it is known: the result then says whether the backup fits into it.
         """
-        if not 1 <= keep <= KEEP_MAX or not SERIES.fullmatch(series):
-            raise InvalidInput(f"cannot keep {keep} copies of the series {series!r}", hint=f"keep 1 to {KEEP_MAX}")
+        if not 1 <= keep <= SNAPSHOTS_MAX or not SERIES.fullmatch(series):
+            raise InvalidInput(f"cannot keep {keep} backups of the series {series!r}", hint=f"keep 1 to {SNAPSHOTS_MAX}")
         repository, directory = claim.repository, claim.directory
         async with self._turn(repository):
             if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
@@ -80,7 +80,7 @@ class BackupEngine:
                 return replace(made, obstacle=obstacle)
 
     async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredBackup, ...]:
-        """Returns the copies, the oldest first. There are none only if the server says so."""
+        """Returns the backups, the oldest first. There are none only if the server says so."""
         slot = self._lists.taken(claim.repository.namespace, at_most_s=2 * LIST_TIMEOUT_S)  # the session's own limit comes first
         async with slot, self._session(claim.repository, LIST_TIMEOUT_S, own=own) as session:
             return await _copies(session)
@@ -96,7 +96,7 @@ class BackupEngine:
         progress: Progress | None = None,
         own: bool = False,
     ) -> RestoredBackup:
-        """Replaces the directory, which nothing may use, by the copy that :func:`veil.backups.snapshots.chosen` chooses.
+        """Replaces the directory, which nothing may use, by the backup that :func:`veil.backups.snapshots.chosen` chooses.
 
         ``size_bytes`` is the claim's size. What was in the directory is removed, or moved to ``old``: a free name on its disk.
         """

@@ -52,7 +52,7 @@ def is_gone(root: Path, path: str) -> bool:
 def altered_links(root: Path) -> list[str]:
     """Returns the links below ``root``, where nothing else may write, whose target was not UTF-8 when restic 0.14 copied it.
 
-    That restic stores U+FFFD for each such byte, and its list of a copy has no targets. Blocks.
+    That restic stores U+FFFD for each such byte, and its list of a backup has no targets. Blocks.
     """
     found, waiting = [], [str(root)]
     while waiting:

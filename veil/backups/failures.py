@@ -1,4 +1,4 @@
-"""Why a copy or a restore fails. The reasons are stable: statuses show them, and `veil why` explains them."""
+"""Why a backup or a restore fails. The reasons are stable: statuses show them, and `veil why` explains them."""
 
 from enum import StrEnum
 
@@ -37,16 +37,16 @@ _NEXT_STEPS = {
     BackupReason.UNREACHABLE: "check RESTIC_REPOSITORY, the server and the network, and try again",
     BackupReason.UNTRUSTED: "compare the server's key with known_hosts in the Secret, or its certificate with ca.crt",
     BackupReason.ACCESS_DENIED: "check the login in the Secret, and that it may list, read, write and delete there",
-    BackupReason.WRONG_PASSWORD: "put the RESTIC_PASSWORD that made the copies back into the Secret, or name an empty place",
+    BackupReason.WRONG_PASSWORD: "put the RESTIC_PASSWORD that made the backups back into the Secret, or name an empty place",
     BackupReason.LOCKED: "try again later: the lock of a program that has died expires after 30 minutes",
     BackupReason.DAMAGED: "run `restic check --read-data` by hand and repair what it finds, or name an empty place",
-    BackupReason.REPOSITORY_FULL: "make room where the copies are; Veil forgets no copy before a new one is checked",
+    BackupReason.REPOSITORY_FULL: "make room where the backups are; Veil forgets no backup before a new one is checked",
     BackupReason.DISK_FULL: "ask the node's operator to make room on its disk",
     BackupReason.NO_DATA: "start a pod that uses the claim",
     BackupReason.NO_COPY: "check RESTIC_REPOSITORY and the claim's name with `veil backup list`",
-    BackupReason.COPY_INCOMPLETE: "remove or repair these files, and make a copy again; the older copies are kept",
+    BackupReason.COPY_INCOMPLETE: "remove or repair these files, and make a backup again; the older backups are kept",
     BackupReason.TOO_LARGE: "raise the claim's size, and restore again",
-    BackupReason.RESTORE_INCOMPLETE: "restore an older copy, or rescue the other files with restic by hand",
+    BackupReason.RESTORE_INCOMPLETE: "restore an older backup, or rescue the other files with restic by hand",
     BackupReason.TIMED_OUT: "ask the node's operator to raise VEIL_BACKUP_TIMEOUT_S or VEIL_BACKUP_MIB_PER_S",
     BackupReason.INTERRUPTED: "try again; if it repeats, ask the node's operator to raise VEIL_BACKUP_MEMORY_MIB",
     BackupReason.UNAVAILABLE: "ask the node's operator to install restic 0.14 or newer, and openssh-client for SFTP",
@@ -55,7 +55,7 @@ _NEXT_STEPS = {
 
 
 class BackupFailed(VeilError):
-    """A copy, a list or a restore did not happen. The data and the copies that were there are as before."""
+    """A backup, a list or a restore did not happen. The data and the backups that were there are as before."""
 
     def __init__(self, why: BackupReason, message: str, *, hint: str = "") -> None:
         super().__init__(message, hint=hint or _NEXT_STEPS[why])

@@ -6,7 +6,7 @@ The Secret has to name such a folder itself. If it could name a path below, one 
 from pathlib import Path
 
 from veil.backups.failures import BackupFailed, BackupReason
-from veil.backups.secret import ClaimRepository
+from veil.backups.repositories import ClaimRepository
 from veil.backups.space import SpaceWatch
 from veil.config import BackupSettings
 
@@ -17,7 +17,7 @@ def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, 
     if folder not in settings.folders:
         raise BackupFailed(
             BackupReason.FORBIDDEN,
-            f"the operator of the claim's node has not given {folder} for copies",
+            f"the operator of the claim's node has not given {folder} for backups",
             hint="set RESTIC_REPOSITORY to exactly one of the folders in that node's VEIL_BACKUP_FOLDERS, or ask for this one",
         )
     try:
@@ -47,7 +47,7 @@ def folder_watch(directory: Path, repository: ClaimRepository, settings: BackupS
         free_bytes=settings.free_mib << 20,
         too_large=BackupFailed(
             BackupReason.REPOSITORY_FULL,
-            f"the namespace's copies in {repository.place} exceed {settings.folder_gib} GiB",
+            f"the namespace's backups in {repository.place} exceed {settings.folder_gib} GiB",
             hint="ask the node's operator to raise VEIL_BACKUP_FOLDER_GIB, or name another place",
         ),
         disk_full=BackupFailed(BackupReason.REPOSITORY_FULL, f"{repository.place} has under {settings.free_mib} MiB free"),

@@ -6,7 +6,7 @@ Paths are those inside the jail. No secret is in an argument, and restic gets no
 from dataclasses import dataclass, field
 
 from veil.backups.relay import INSIDE
-from veil.backups.secret import ClaimRepository, S3Place, SftpPlace
+from veil.backups.repositories import ClaimRepository, S3Place, SftpPlace
 from veil.config import BackupSettings
 
 RESTIC, SSH, AUTHORITIES = "/veil/restic", "/veil/ssh", "/veil/authorities"

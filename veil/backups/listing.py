@@ -1,4 +1,4 @@
-"""Reads what a copy says that it holds, before a restore, and compares the restored files with that afterwards."""
+"""Reads what a backup says that it holds, before a restore, and compares the restored files with that afterwards."""
 
 import os
 import stat
@@ -13,7 +13,7 @@ from veil.backups.failures import BackupFailed, BackupReason
 from veil.runtime.machine.disk_use import ENTRIES_MAX
 
 LISTING_MAX_BYTES = 512 << 20
-"""How large the list of a copy's files may be: some 400 bytes for each of ENTRIES_MAX."""
+"""How large the list of a backup's files may be: some 400 bytes for each of ENTRIES_MAX."""
 
 DEVICES_MAX = 100
 """How many devices a restore leaves out, each by an argument. A container can make none."""
@@ -45,7 +45,7 @@ class RestoreDifferences:
 
 
 class BackupListing:
-    """The entries of a copy, kept in a file because there may be a million. The methods block, and raise BackupFailed."""
+    """The entries of a backup, kept in a file because there may be a million. The methods block, and raise BackupFailed."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -57,7 +57,7 @@ class BackupListing:
         self.devices: list[str] = []
 
     def survey(self) -> None:
-        """Counts the entries, and refuses a copy that has anything outside the claim's directory."""
+        """Counts the entries, and refuses a backup that has anything outside the claim's directory."""
         counted: set[int] = set()
         for entry in self._entries():
             parts = parts_of(entry.path)
@@ -101,8 +101,8 @@ class BackupListing:
 
 
 def too_many_files() -> BackupFailed:
-    """Returns the error for a copy whose files cannot be counted."""
-    return BackupFailed(BackupReason.TOO_LARGE, f"the copy has over {ENTRIES_MAX} files", hint="restore it with restic by hand")
+    """Returns the error for a backup whose files cannot be counted."""
+    return BackupFailed(BackupReason.TOO_LARGE, f"the backup has over {ENTRIES_MAX} files", hint="restore it with restic by hand")
 
 
 def _compare(entry: _Entry, root: Path, differences: RestoreDifferences) -> None:
@@ -124,4 +124,4 @@ def _compare(entry: _Entry, root: Path, differences: RestoreDifferences) -> None
 
 
 def _not_a_copy(what: str) -> BackupFailed:
-    return BackupFailed(BackupReason.DAMAGED, f"the copy holds {what}, so Veil did not make it", hint="restore another copy")
+    return BackupFailed(BackupReason.DAMAGED, f"the backup holds {what}, so Veil did not make it", hint="restore another backup")

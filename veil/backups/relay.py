@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 from ipaddress import ip_address
 
 from veil.backups.failures import BackupFailed, BackupReason
-from veil.backups.secret import S3Place, SftpPlace
+from veil.backups.repositories import S3Place, SftpPlace
 from veil.errors import Forbidden
 from veil.outbound.hosts import Hosts
 from veil.outbound.servers import Server

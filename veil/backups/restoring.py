@@ -1,6 +1,6 @@
-"""Restores a copy beside the data, verifies it, and exchanges the two in one step. Until then the data is not touched.
+"""Restores a backup beside the data, verifies it, and exchanges the two in one step. Until then the data is not touched.
 
-The files are read back, and their names, types, sizes, owners and modes compared with the copy's list. When restic reports that
+The files are read back, and their names, types, sizes, owners and modes compared with the backup's list. When restic reports that
 it could not set an attribute, it has checked the contents as it decrypted them, and does not read the files back.
 """
 
@@ -74,7 +74,7 @@ async def restore_obstacle(session: ResticSession, copy: StoredBackup, directory
     written_bytes = await asyncio.to_thread(tree_bytes, directory, inodes_count=True, holes_count=True)
     if written_bytes == UNCOUNTABLE:
         return f"{CANNOT_RESTORE}: it has too many files to count; keep fewer, or restore it with restic by hand"
-    try:  # the copy's own size counts each hard link, so only a larger one needs its list
+    try:  # the backup's own size counts each hard link, so only a larger one needs its list
         least_bytes = (await _listing(session, copy)).least_bytes if copy.size_bytes > size_bytes else 0
     except BackupFailed as failure:
         return f"{CANNOT_RESTORE}: {failure.message}; {failure.hint}"
@@ -83,7 +83,7 @@ async def restore_obstacle(session: ResticSession, copy: StoredBackup, directory
     needs_mib = -(-max(least_bytes, written_bytes) // (1 << 20))
     return (
         f"{CANNOT_RESTORE}: with sparse files at their full length it takes more than the claim's "
-        f"{size_bytes / (1 << 20):g} MiB; raise the claim's size to {needs_mib}Mi or more, which makes this copy usable too"
+        f"{size_bytes / (1 << 20):g} MiB; raise the claim's size to {needs_mib}Mi or more, which makes this backup usable too"
     )
 
 
@@ -107,12 +107,12 @@ async def _listing(session: ResticSession, copy: StoredBackup) -> BackupListing:
 def _watch(
     session: ResticSession, target: Path, listing: BackupListing, size_bytes: int, progress: Callable[[int, int], None]
 ) -> SpaceWatch:
-    """Raises BackupFailed if the listing says that the copy does not fit. It may lie, so the watch measures what is written."""
+    """Raises BackupFailed if the listing says that the backup does not fit. It may lie, so the watch measures what is written."""
     loop, reserve_bytes = asyncio.get_running_loop(), session.settings.free_mib << 20
     needs = f"{listing.least_bytes / (1 << 20):.1f} MiB"
-    too_large = BackupFailed(BackupReason.TOO_LARGE, f"the copy takes more than the claim's {size_bytes / (1 << 20):g} MiB")
+    too_large = BackupFailed(BackupReason.TOO_LARGE, f"the backup takes more than the claim's {size_bytes / (1 << 20):g} MiB")
     disk_full = BackupFailed(
-        BackupReason.DISK_FULL, f"the node's disk cannot hold the copy's {needs} and keep {session.settings.free_mib} MiB free"
+        BackupReason.DISK_FULL, f"the node's disk cannot hold the backup's {needs} and keep {session.settings.free_mib} MiB free"
     )
     if listing.least_bytes > size_bytes:
         raise BackupFailed(BackupReason.TOO_LARGE, f"{too_large.message}: at least {needs}")
@@ -147,7 +147,7 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListi
             raise failure
     differences = listing.compare(restored)
     if wrong := sorted({*broken, *differences.wrong}):
-        raise BackupFailed(BackupReason.RESTORE_INCOMPLETE, f"the copy cannot give back {named(wrong)}; the data is unchanged")
+        raise BackupFailed(BackupReason.RESTORE_INCOMPLETE, f"the backup cannot give back {named(wrong)}; the data is unchanged")
     explained = {*differences.owners, *differences.bits}
     lacking = (
         ("the devices", listing.devices),

@@ -1,4 +1,4 @@
-"""Runs restic's commands at one repository, for one copy, list or restore."""
+"""Runs restic's commands at one repository, for one backup, list or restore."""
 
 import os
 import shutil
@@ -13,7 +13,7 @@ from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import AUTHORITIES, CACHE, REPOSITORY, RESTIC, SSH, SSH_LOG, invocation
 from veil.backups.process import ResticOutcome, ResticProcess
 from veil.backups.relay import RepositoryRelay, inside_address
-from veil.backups.secret import ClaimRepository, FolderPlace, SftpPlace
+from veil.backups.repositories import ClaimRepository, FolderPlace, SftpPlace
 from veil.backups.snapshots import StoredBackup, read_snapshots
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.config import BackupSettings
@@ -60,7 +60,7 @@ class ResticSession:
             watches = (*watches, self._cache_watch())
         log = self.scratch / "ssh-log"
         log.write_bytes(b"")
-        if isinstance(place, SftpPlace):  # the file alone: in a directory, a forged copy could put a link in its place
+        if isinstance(place, SftpPlace):  # the file alone: in a directory, a forged backup could put a link in its place
             seen[SSH_LOG] = (log, True)
         plan = {
             "root": str(self._made("root")),
@@ -97,7 +97,7 @@ class ResticSession:
         return explained(outcome.code, outcome.complaints, self.repository)
 
     async def snapshots(self) -> tuple[tuple[StoredBackup, ...], tuple[str, ...]] | None:
-        """Returns the copies and the ids of unproven snapshots; None if there is no repository. No lock is in the way."""
+        """Returns the backups and the ids of unproven snapshots; None if there is no repository. No lock is in the way."""
         if isinstance(self.repository.place, FolderPlace) and not self.folder:
             return None
         printed: list[bytes] = []
@@ -123,7 +123,7 @@ class ResticSession:
             too_large=BackupFailed(
                 BackupReason.TOO_LARGE,
                 f"the index and the directories of {self.repository.shown} exceed {CACHE_MAX_BYTES >> 30} GiB",
-                hint="forget some copies with restic by hand, and keep fewer",
+                hint="forget some backups with restic by hand, and keep fewer",
             ),
             disk_full=BackupFailed(BackupReason.DISK_FULL, f"the node's disk has under {self.settings.free_mib} MiB free"),
         )

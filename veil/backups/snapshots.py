@@ -1,6 +1,6 @@
-"""Says which of restic's snapshots are copies, which one a restore uses, and which may be forgotten.
+"""Says which of restic's snapshots are backups, which one a restore uses, and which may be forgotten.
 
-A snapshot begins with the tag UNPROVEN and gets PROVEN when it is whole and checked. Only those are copies: whatever a killed
+A snapshot begins with the tag UNPROVEN and gets PROVEN when it is whole and checked. Only those are backups: whatever a killed
 child or a failed check leaves behind is never listed, restored or counted. Snapshots with neither tag are the owner's, and stay.
 """
 
@@ -16,18 +16,18 @@ from veil.backups.failures import BackupFailed, BackupReason
 
 PROVEN, UNPROVEN = "veil", "veil-unproven"
 
-KEEP_MAX = 1000
-"""How many copies of a claim may be kept. Each check reads the directories of all of them."""
+SNAPSHOTS_MAX = 1000
+"""The most snapshots that an order may keep; an annotation allows fewer. Each check reads the directories of all of them."""
 
 EARLIER_SERIES = 3
-"""Of how many earlier claims of the same name the last copy is kept besides. A claim that was created again starts empty, and
-its copies must not push out the last one with the data."""
+"""Of how many earlier claims of the same name the last backup is kept besides. A claim that was created again starts empty, and
+its backups must not push out the last one with the data."""
 
 EMPTIED_FACTOR = 10
-"""A claim counts as emptied while its copies have less than a tenth of the bytes of an earlier one."""
+"""A claim counts as emptied while its backups have less than a tenth of the bytes of an earlier one."""
 
 CANNOT_RESTORE = "Veil cannot restore this copy into the claim"
-"""So begins the note of a copy that a restore would refuse. Home nodes know it by these words: keep them."""
+"""So begins the note of a backup that a restore would refuse. Home nodes know it by these words: keep them."""
 
 SERIES = re.compile(r"[A-Za-z0-9-]{0,64}")
 SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")
@@ -36,7 +36,7 @@ _FIGURE = re.compile(r"[0-9]{1,18}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredBackup:
-    """A copy that was whole and checked. ``id`` is restic's, and ``time_s`` is when the copy began."""
+    """A backup that was whole and checked. ``id`` is restic's, and ``time_s`` is when the backup began."""
 
     id: str
     time_s: float
@@ -47,14 +47,14 @@ class StoredBackup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MadeBackup:
-    """A new copy, and all that there are now, the oldest first. ``warning`` says why older ones could not be removed."""
+    """A new backup, and all that there are now, the oldest first. ``warning`` says why older ones could not be removed."""
 
     copy: StoredBackup
     kept: tuple[StoredBackup, ...]
     added_bytes: int
     warning: str = ""
     obstacle: str = ""
-    """Why a restore into the claim as it is would refuse the new copy, and what to do; empty if it would not."""
+    """Why a restore into the claim as it is would refuse the new backup, and what to do; empty if it would not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,12 +74,12 @@ class _Snapshot(msgspec.Struct):
 
 
 def proven_tags(series: str, size_bytes: int, files: int) -> str:
-    """Returns the tags of a copy. They carry its figures, which restic 0.14 does not keep."""
+    """Returns the tags of a backup. They carry its figures, which restic 0.14 does not keep."""
     return f"{PROVEN},series={series},bytes={size_bytes},files={files}"
 
 
 def read_snapshots(printed: bytes) -> tuple[tuple[StoredBackup, ...], tuple[str, ...]]:
-    """Returns the copies, the oldest first, and the ids of unproven snapshots, from ``restic snapshots --json``."""
+    """Returns the backups, the oldest first, and the ids of unproven snapshots, from ``restic snapshots --json``."""
     try:
         snapshots = msgspec.json.decode(printed, type=list[_Snapshot] | None) or []
         valid = [one for one in snapshots if SNAPSHOT_ID.fullmatch(one.id)]
@@ -100,16 +100,16 @@ def _copy(snapshot: _Snapshot) -> StoredBackup:
 
 
 def chosen(copies: Sequence[StoredBackup], *, at_s: float | None = None, copy_id: str = "") -> StoredBackup:
-    """Returns the newest copy whose id begins with ``copy_id``, and that began in the second ``at_s`` or before it."""
+    """Returns the newest backup whose id begins with ``copy_id``, and that began in the second ``at_s`` or before it."""
     fitting = [one for one in copies if one.id.startswith(copy_id) and (at_s is None or int(one.time_s) <= at_s)]
     if fitting:
         return max(fitting, key=lambda one: one.time_s)
     if not copies:
-        raise BackupFailed(BackupReason.NO_COPY, "there is no copy of this claim")
+        raise BackupFailed(BackupReason.NO_COPY, "there is no backup of this claim")
     oldest = datetime.fromtimestamp(min(one.time_s for one in copies), UTC)
     raise BackupFailed(
         BackupReason.NO_COPY,
-        f"no copy {'has this id' if copy_id else 'is that old'}: the oldest is of {oldest:%Y-%m-%dT%H:%M:%SZ}",
+        f"no backup {'has this id' if copy_id else 'is that old'}: the oldest is of {oldest:%Y-%m-%dT%H:%M:%SZ}",
         hint="choose one that `veil backup list` shows",
     )
 
@@ -123,7 +123,7 @@ C = TypeVar("C", bound=_Measured)
 
 
 def before_losses(copies: Sequence[C]) -> list[C]:
-    """Returns the copies after which the claim was emptied and has stayed so, of ``copies`` with the oldest first.
+    """Returns the backups after which the claim was emptied and has stayed so, of ``copies`` with the oldest first.
 
     The newest comes first. Each is EMPTIED_FACTOR times as large as the one before it, so they are few.
     """
@@ -136,7 +136,7 @@ def before_losses(copies: Sequence[C]) -> list[C]:
 
 
 def kept(copies: Sequence[StoredBackup], new: StoredBackup, keep: int) -> tuple[StoredBackup, ...]:
-    """Returns the copies that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
+    """Returns the backups that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
     others = [one for one in reversed(copies) if one != new]
     last_of: dict[str, StoredBackup] = {}
     for one in others:

@@ -1,4 +1,4 @@
-"""Describes the requests about a claim's copies. Each is answered with a BackupReport.
+"""Describes the requests about a claim's backups. Each is answered with a BackupReport.
 
 Programs order a restore with ``veil.client.backups.restore``. The node refuses a doubtful backup with the code 409 and the reason
 ``RestoreNeedsConfirmation``, unless the request has ``confirm=true``. ``cancel_restore`` sends a DELETE to the same path. If that
@@ -13,19 +13,19 @@ RESTORE = "restore"
 
 
 def report(namespace: str, name: str, *, from_repository: bool = False) -> Call:
-    """Asks for what is recorded of the claim's copies, or for what its repository has now."""
+    """Asks for what is recorded of the claim's backups, or for what its repository has now."""
     return Call(method="GET", path=CLAIMS.path(namespace, name, COPIES), query={"list": "true"} if from_repository else {})
 
 
 def copy_now(namespace: str, name: str) -> Call:
-    """Starts a copy."""
+    """Starts a backup."""
     return Call(method="POST", path=CLAIMS.path(namespace, name, COPIES), body=b"{}")
 
 
 def restore(namespace: str, name: str, at: str = "", *, confirm: bool = False) -> Call:
-    """Orders a restore of the newest copy, or of the one that ``at`` names: by a time, or by its ID.
+    """Orders a restore of the newest backup, or of the one that ``at`` names: by a time, or by its ID.
 
-    Without ``confirm``, the node answers RestoreNeedsConfirmation if that would put an empty or a foreign copy over data.
+    Without ``confirm``, the node answers RestoreNeedsConfirmation if that would put an empty or a foreign backup over data.
     """
     query = ({"at": at} if at else {}) | ({"confirm": "true"} if confirm else {})
     return Call(method="POST", path=CLAIMS.path(namespace, name, RESTORE), query=query, body=b"{}")

@@ -1,7 +1,7 @@
-"""Reads which copies the annotations of a claim, or of a StatefulSet's claim templates, ask for. Pure.
+"""Reads which backups the annotations of a claim, or of a StatefulSet's claim templates, ask for. Pure.
 
 Annotations that cannot be read give a rule with a ``problem``: the manifest is accepted, and the claim's status says why it has
-no copies.
+no backups.
 """
 
 import json
@@ -27,14 +27,14 @@ DEFAULT_SECRET = "veil-backup"  # noqa: S105 - a name
 
 KEEP_DEFAULT = 7
 KEEP_MAX = 200
-"""A claim's record lists all of its copies, and is sealed again with each new one."""
+"""A claim's record lists all of its backups, and is sealed again with each new one."""
 
 HOOK_TIMEOUT_DEFAULT_S = 600
 HOOK_MAX_CHARS = 4096
 
 
 class BackupRule(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Says how one claim is copied."""
+    """Says how one claim is backed up."""
 
     every: str = ""
     keep: int = KEEP_DEFAULT
@@ -47,7 +47,7 @@ class BackupRule(Struct, frozen=True, kw_only=True, rename="camel"):
 
     @property
     def period_s(self) -> int:
-        """Returns the time between two copies; a day for a rule that names none."""
+        """Returns the time between two backups; a day for a rule that names none."""
         return PERIODS_S.get(self.every, PERIODS_S["daily"])
 
 

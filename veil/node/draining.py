@@ -83,7 +83,7 @@ class Draining:
         return [self._shown(one) for one in self._left()]
 
     def drain(self, node: Obj) -> Obj:
-        """Goes on with the drain for :data:`ASKED_S`, and returns what is left to wait for, and what stays. Raises Conflict, Forbidden.
+        """Goes on with the drain for :data:`ASKED_S`, and returns what has to go and what stays. Raises Conflict, Forbidden.
 
         A node that has left ends everything by itself: of that, too, this tells what has not stopped yet.
         A node is drained by its own people, through its own API.

@@ -1,4 +1,4 @@
-"""Says whether a claim's copies go on, as a condition of the claim. Nothing of it is stored, so it cannot be deleted."""
+"""Says whether a claim's backups go on, as a condition of the claim. Nothing of it is stored, so it cannot be deleted."""
 
 from veil.manifest.backups import EVERY, backup_rules
 from veil.manifest.claims import as_own
@@ -10,10 +10,10 @@ BACKED_UP = "BackedUp"
 COPY_FAILED = "CopyFailed"
 
 RULE_REMOVED = "RuleRemoved"
-"""The owner has ended the copies at another node, so this reason raises no alarm."""
+"""The owner has ended the backups at another node, so this reason raises no alarm."""
 
 OVERDUE_PERIODS = 2
-"""Copies are overdue when the last one began so many periods ago."""
+"""Backups are overdue when the last one began so many periods ago."""
 
 
 def backup_condition(claim: Obj, store: ObjectStore, now_s: float) -> Obj | None:
@@ -23,7 +23,7 @@ def backup_condition(claim: Obj, store: ObjectStore, now_s: float) -> Obj | None
 
 
 def has_stopped(condition: Obj) -> bool:
-    """True if the claim gets no copies, though its owner wants them."""
+    """True if the claim gets no backups, though its owner wants them."""
     return bool(condition["status"] == "False" and condition["reason"] != RULE_REMOVED)
 
 
@@ -37,11 +37,11 @@ def _of_copies(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
     if state.failing:
         return _condition("False", COPY_FAILED, state.failure, state.failed_s)
     if claim.place and now_s > (overdue_s := last_s + OVERDUE_PERIODS * rule.period_s):
-        message = f"no copy was recorded since {rfc3339(last_s)}: `veil backup now pvc/{claim.name}` makes one, or says why not"
+        message = f"no backup was recorded since {rfc3339(last_s)}: `veil backup now pvc/{claim.name}` makes one, or says why not"
         return _condition("False", "CopyOverdue", message, overdue_s)
     if not state.copied_s:
-        return _condition("Unknown", "NoCopyYet", "the first copy follows when the claim has a node", claim.since_s)
-    return _condition("True", "CopiesMade", f"the last copy began at {rfc3339(last_s)}", max(claim.since_s, state.failed_s))
+        return _condition("Unknown", "NoCopyYet", "the first backup follows when the claim has a node", claim.since_s)
+    return _condition("True", "CopiesMade", f"the last backup began at {rfc3339(last_s)}", max(claim.since_s, state.failed_s))
 
 
 def _of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
@@ -56,7 +56,7 @@ def _of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
             message = f"the ConfigMap {record_name} with the rule is gone: this node writes it again, or its log says why not"
             return _condition("False", "RuleMissing", message)
         if record.get("spec"):
-            message = f"{EVERY} was removed at another node: remove it here too, and write it again if you want copies"
+            message = f"{EVERY} was removed at another node: remove it here too, and write it again if you want backups"
             return _condition("False", RULE_REMOVED, message)
     return None
 

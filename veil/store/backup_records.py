@@ -1,7 +1,7 @@
-"""Keeps what home nodes have to agree on about copies in ConfigMaps, which are sealed to them and outlive every node.
+"""Keeps what home nodes have to agree on about backups in ConfigMaps, which are sealed to them and outlive every node.
 
 A rule outlives its annotations, so the node that was asked writes the rules of a claim or a StatefulSet into one ConfigMap. Each
-claim has another for its copies, its last failure and its restore. No template names them, so a change restarts nothing.
+claim has another for its backups, its last failure and its restore. No template names them, so a change restarts nothing.
 """
 
 import hashlib
@@ -39,7 +39,7 @@ class OwnerRules(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class RestoreOrder(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Says which copies are to become the data of a claim, and of the claims that have to move with it."""
+    """Says which backups are to become the data of a claim, and of the claims that have to move with it."""
 
     id: str
     copies: dict[str, ListedCopy]
@@ -62,20 +62,20 @@ class RestoreOrder(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Holds what has happened to one claim's copies."""
+    """Holds what has happened to one claim's backups."""
 
     claim: str
     uid: str
     """That of :attr:`BackedClaim.uid`: other data under that name has no part in this state."""
     copies: tuple[ListedCopy, ...] = ()
     earlier: tuple[str, ...] | None = None
-    """The IDs of the copies that were made of an earlier claim of that name; None if the claim's node did not say."""
+    """The IDs of the backups that were made of an earlier claim of that name; None if the claim's node did not say."""
     copied_s: int = 0
-    """When the last copy began, by the home node's clock. The schedule does not depend on the clock of the data's node."""
+    """When the last backup began, by the home node's clock. The schedule does not depend on the clock of the data's node."""
     failure: str = ""
     failed_s: int = 0
     failing: bool = False
-    """True if no copy has succeeded since the failure."""
+    """True if no backup has succeeded since the failure."""
     restore: RestoreOrder | None = None
 
     @property
@@ -101,7 +101,7 @@ class BackedClaim:
 
     @property
     def uid(self) -> str:
-        """Returns the uid that its directory was made for: a claim that gets this directory goes on with the same copies."""
+        """Returns the uid that its directory was made for: a claim that gets this directory goes on with the same backups."""
         return str(uuid.UUID(bytes=self.address.uid))
 
     @property
@@ -233,7 +233,7 @@ def template_records(store: ObjectStore, namespace: str, name: str) -> Iterator[
 
 
 def backup_status(claim: BackedClaim, state: BackupState) -> Obj:
-    """Returns what a claim's status says of its copies."""
+    """Returns what a claim's status says of its backups."""
     status: Obj = {"every": claim.rule.every, "keep": claim.rule.keep, "copies": len(state.copies)}
     if state.copies:
         status["newestCopyTime"] = rfc3339(state.copies[-1].at_s)

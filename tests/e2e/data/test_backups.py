@@ -50,7 +50,7 @@ def test_a_copy_with_a_hook_is_restored_and_the_present_data_is_kept_aside(clust
     assert sorted(kept) == ["monday\n", "tuesday\n"]
 
     assert shell("rm /data/* && touch /data/note && echo done") == "done\n"
-    assert "this copy is empty" in cluster.veil("backup", "now", CLAIM).stderr
+    assert "this backup is empty" in cluster.veil("backup", "now", CLAIM).stderr
     assert shell("echo friday > /data/note && echo done") == "done\n"
     doubted = cluster.veil("restore", CLAIM, check=False)
     assert (doubted.returncode, f"--at {report['items'][0]['id'][:8]}" in doubted.stderr) == (1, True), doubted.stderr

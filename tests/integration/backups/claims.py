@@ -14,7 +14,7 @@ from tests.integration.backups.repositories import WrittenRepository
 from veil.backups.checked_claims import CHECKED, LocalClaim
 from veil.backups.engine import BackupEngine
 from veil.backups.failures import BackupFailed
-from veil.backups.secret import ClaimRepository, claim_password, claim_secret, parse_repository
+from veil.backups.repositories import ClaimRepository, claim_password, claim_secret, parse_repository
 from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
 from veil.config import BackupSettings
 

@@ -5,7 +5,7 @@ import pytest
 from veil.backups.diagnosis import explained, is_absent
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import belongs
-from veil.backups.secret import ClaimRepository, FolderPlace
+from veil.backups.repositories import ClaimRepository, FolderPlace
 from veil.cli.diagnosis.explanations import EXPLANATIONS
 
 pytestmark = pytest.mark.unit

@@ -105,4 +105,4 @@ async def test_a_modest_namespace_takes_at_most_twice_as_long(tmp_path: Path, mo
             beside = await modest_times(node)
         steps = {await node.step(order) for order in orders}
     assert {name: (alone[name], took_s) for name, took_s in beside.items() if took_s > 2 * alone[name]} == {}
-    assert steps == {"running the hook", "waiting for its turn", "fetching the copy"}
+    assert steps == {"running the hook", "waiting for its turn", "fetching the backup"}

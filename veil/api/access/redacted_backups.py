@@ -1,4 +1,4 @@
-"""Shows how a claim's copies fare, without the words of jobs, to guests and to users who may not read Secrets.
+"""Shows how a claim's backups fare, without the words of jobs, to guests and to users who may not read Secrets.
 
 These quote restic and hooks, and so the server, bucket and user of a Secret that viewers may not read.
 """
@@ -10,7 +10,7 @@ from veil.types import Obj
 
 WITHHELD = "the details are not shown to guests of this node, or without the right to read Secrets"
 NOT_LISTED = (
-    "the repository is not read for guests of this node, or without the right to read Secrets, so these are the recorded copies"
+    "the repository is not read for guests of this node, or without the right to read Secrets, so these are the recorded backups"
 )
 
 _WORDS = frozenset({"message", "error", "step", "restoreStep"})

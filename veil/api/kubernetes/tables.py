@@ -1,4 +1,4 @@
-"""The API renders objects as the tables that kubectl prints (``Accept: application/json;as=Table``).
+"""The API renders objects as the tables that `veil get` and kubectl print (``Accept: application/json;as=Table``).
 
 https://kubernetes.io/docs/reference/using-api/api-concepts/#receiving-resources-as-tables
 """

@@ -1,4 +1,4 @@
-"""Home nodes export the age of each claim's newest copy. They read it from the claim's record, so it outlives the data's node."""
+"""Home nodes export the age of each claim's newest backup from the claim's record, which outlives the data's node."""
 
 from collections.abc import Iterator
 
@@ -11,17 +11,17 @@ from veil.store.objects import ObjectStore
 
 
 def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:
-    """A claim without any copy ages from the day of its annotation, so that it raises the same alarm."""
+    """A claim without any backup ages from the day of its annotation, so that it raises the same alarm."""
     labels = ["namespace", "claim"]
-    age = GaugeMetricFamily("veil_backup_age_seconds", "Age of a claim's newest copy, or else of its rule.", labels=labels)
-    period = GaugeMetricFamily("veil_backup_period_seconds", "How often a claim is to be copied.", labels=labels)
-    failing = GaugeMetricFamily("veil_backup_failing", "1 if the last attempt to copy a claim failed.", labels=labels)
+    age = GaugeMetricFamily("veil_backup_age_seconds", "Age of a claim's newest backup, or else of its rule.", labels=labels)
+    period = GaugeMetricFamily("veil_backup_period_seconds", "How often a claim is to be backed up.", labels=labels)
+    failing = GaugeMetricFamily("veil_backup_failing", "1 if the last attempt to back up a claim failed.", labels=labels)
     for claim in backed_claims(store):
         state, names = state_of(claim, store), [claim.namespace, claim.name]
         age.add_metric(names, max(0.0, now_s - (state.copied_s or claim.since_s)))
         period.add_metric(names, claim.rule.period_s)
         failing.add_metric(names, state.failing or bool(claim.rule.problem))
-    stopped = GaugeMetricFamily("veil_backup_stopped", "1 if a claim asks for copies and gets none.", labels=labels)
+    stopped = GaugeMetricFamily("veil_backup_stopped", "1 if a claim asks for backups and gets none.", labels=labels)
     for stored in store.list(CLAIM):
         if condition := backup_condition(stored, store, now_s):
             stopped.add_metric([stored["metadata"]["namespace"], stored["metadata"]["name"]], has_stopped(condition))

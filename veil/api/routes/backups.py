@@ -1,4 +1,4 @@
-"""These routes list a claim's copies, make one now, restore one, and cancel that."""
+"""These routes list a claim's backups, make one now, restore one, and cancel that."""
 
 from aiohttp import web
 
@@ -15,7 +15,7 @@ from veil.errors import InvalidInput
 
 
 class BackupRoutes:
-    """Answers people and tools. Controllers have no use for copies, and guests may not write."""
+    """Answers people and tools. Controllers have no use for backups, and guests may not write."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
@@ -33,7 +33,7 @@ class BackupRoutes:
         namespace, name, source = request.match_info["namespace"], request.match_info["name"], self._backend.sources.backups
         assert source is not None
         if "dryRun" in request.query:
-            raise InvalidInput("dryRun: copies and restores have no dry run", hint="`veil backup list` changes nothing")
+            raise InvalidInput("dryRun: backups and restores have no dry run", hint="`veil backup list` changes nothing")
         self._backend.verbs.read(self._backend.caller, RequestTarget(kind=CLAIM, namespace=namespace, name=name))
         return source, namespace, name
 

@@ -1,4 +1,4 @@
-"""`veil why` says which copies there are of the data that a replica waits for, and how to restore them."""
+"""`veil why` says which backups there are of the data that a replica waits for, and how to restore them."""
 
 from collections.abc import Iterable, Iterator
 
@@ -12,10 +12,10 @@ def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator
         name, where = claim["metadata"]["name"], claim["metadata"]["namespace"]
         said, option = (claim.get("status") or {}).get("veilBackup"), "" if where == "default" else f" -n {where}"
         if not said:
-            yield f"this node knows of no copies of pvc/{name}"
+            yield f"this node knows of no backups of pvc/{name}"
         elif (said.get("restore") or {}).get("phase") == "Restoring":
             yield f"pvc/{name} is being restored: `veil backup list pvc/{name}{option}` shows how far that is"
         elif at := said.get("newestCopyTime"):
-            yield f"the newest copy of pvc/{name} is of {at}. If its node is gone for good: veil restore pvc/{name}{option}"
+            yield f"the newest backup of pvc/{name} is of {at}. If its node is gone for good: veil restore pvc/{name}{option}"
         else:
-            yield f"no copy of pvc/{name} is recorded: `veil backup list pvc/{name}{option}` asks the repository"
+            yield f"no backup of pvc/{name} is recorded: `veil backup list pvc/{name}{option}` asks the repository"

@@ -1,4 +1,4 @@
-"""Checks a node from its directory, also while it does not run: settings, keys, journal, chain, runtime.
+"""Checks a node for `veil doctor --dir`, also while it does not run: settings, keys, journal, chain, clock, runtime.
 
 The chain is asked directly, not through the node, so that a node that cannot read it and a chain that is away look different.
 Nothing is written.

@@ -1,4 +1,4 @@
-"""`veil backup`: lists the copies of a claim, and makes one now."""
+"""`veil backup`: lists the backups of a claim, and makes one now."""
 
 import time
 from collections.abc import Iterator
@@ -21,23 +21,25 @@ _OF = {False: "this", True: "earlier", None: "unknown"}
 
 @click.group(cls=CommandGroup)
 def backup() -> None:
-    """List the copies of a PersistentVolumeClaim, or make one now.
+    """List the backups of a PersistentVolumeClaim, or make one now.
 
-    A claim is copied if it has the annotation veil.dev/backup. `veil restore` brings a copy back.
+    A claim is backed up if it has the annotation veil.dev/backup. `veil restore` brings a backup back.
     """
 
 
 @backup.command(
-    "list", short_help="list the copies of a claim", epilog=examples({"show the copies of a claim": "veil backup list pvc/files"})
+    "list",
+    short_help="list the backups of a claim",
+    epilog=examples({"show the backups of a claim": "veil backup list pvc/files"}),
 )
 @click.argument("claim")
 @output_option
 @namespace_option
 @click.pass_obj
 def list_copies(connection: NodeConnection, claim: str, output: str, namespace: str) -> None:
-    """List the copies of a claim, also if its node is gone.
+    """List the backups of a claim, also if its node is gone.
 
-    A copy is of this claim, or of an earlier one with its name. It is nearly empty if an older one is ten times as large.
+    A backup is of this claim, or of an earlier one with its name. It is nearly empty if an older one is ten times as large.
     """
     from veil.client import backups
 
@@ -48,7 +50,7 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
         return
     rows = [(one["id"][:8], one["time"], _size(one), _OF[one.get("ofEarlierClaim")], _data(one)) for one in report["items"]]
     click.echo(
-        "\n".join(columns(("ID", "TIME", "SIZE", "CLAIM", "DATA"), rows)) if rows else f"There is no copy of {report['claim']}."
+        "\n".join(columns(("ID", "TIME", "SIZE", "CLAIM", "DATA"), rows)) if rows else f"There is no backup of {report['claim']}."
     )
     for text in _warnings(report):
         print_warning(text)
@@ -66,13 +68,13 @@ def _warnings(report: "Obj") -> Iterator[str]:
     status = report["status"]
     yield from report["notes"]
     if status["failing"]:
-        yield f"copies fail since {status['lastFailure']['time']}: {status['lastFailure']['message']}"
+        yield f"backups fail since {status['lastFailure']['time']}: {status['lastFailure']['message']}"
     if (status.get("restore") or {}).get("phase") == "Restoring":
         yield f"it is being restored: {report['restoreStep'] or 'another home node follows that'}"
 
 
 @backup.command(
-    short_help="make a copy of a claim now", epilog=examples({"make a copy before an update": "veil backup now pvc/files"})
+    short_help="make a backup of a claim now", epilog=examples({"make a backup before an update": "veil backup now pvc/files"})
 )
 @click.argument("claim")
 @output_option
@@ -80,12 +82,12 @@ def _warnings(report: "Obj") -> Iterator[str]:
 @namespace_option
 @click.pass_obj
 def now(connection: NodeConnection, claim: str, output: str, timeout: str, namespace: str) -> None:
-    """Run a claim's hook, copy the claim, and wait until the copy is in the repository."""
+    """Run a claim's hook, back up the claim, and wait until the backup is in the repository."""
     from veil.cli.hints import in_namespace
     from veil.client import backups
     from veil.errors import Refused
 
-    where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the copy")
+    where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the backup")
     with connection.client() as client, steps() as tell:
         report = client.send(backups.copy_now(where, name))
         while (job := report["copying"]) and not job["done"]:
@@ -95,12 +97,12 @@ def now(connection: NodeConnection, claim: str, output: str, timeout: str, names
             report = client.send(backups.report(where, name))
     if not job or job["error"] or not report["items"]:
         why = job["error"] if job else "the node restarted meanwhile"
-        raise Refused(f"no copy of {name} was recorded: {why}", hint=f"`veil backup list pvc/{name}` shows the copies")
+        raise Refused(f"no backup of {name} was recorded: {why}", hint=f"`veil backup list pvc/{name}` shows the backups")
     for note in job["notes"]:
         print_warning(note)
     newest = report["items"][-1]
     if newest.get("emptied"):
         see = in_namespace(f"see `veil backup list pvc/{name}`", namespace)
-        print_warning(f"this copy is {_data(newest)}, and an older one is not: {see}")
+        print_warning(f"this backup is {_data(newest)}, and an older one is not: {see}")
     said = printable(f"persistentvolumeclaim/{name} copied: {newest['id'][:8]} of {newest['time']}")
     click.echo(said if output == "text" else dump(report, output))

@@ -1,4 +1,4 @@
-"""Implements `veil get`: objects in columns (the node's own tables), or in another form; `-w` goes on with what changes."""
+"""Implements `veil get`: objects in the columns of :mod:`veil.api.kinds`, or in another form; `-w` follows their changes."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,4 +1,4 @@
-"""`veil restore`: replaces a claim's data with one of its copies, on another node if its own is gone."""
+"""`veil restore`: replaces a claim's data with one of its backups, on another node if its own is gone."""
 
 import sys
 import time
@@ -22,15 +22,15 @@ if TYPE_CHECKING:
 @click.command(
     epilog=examples(
         {
-            "bring the newest copy back": "veil restore pvc/files",
-            "take the last copy of a day, for a StatefulSet's first replica": "veil restore pvc/data-db-0 --at 2026-12-24",
+            "bring the newest backup back": "veil restore pvc/files",
+            "take the last backup of a day, for a StatefulSet's first replica": "veil restore pvc/data-db-0 --at 2026-12-24",
             "stop a restore, and keep the present data": "veil restore pvc/files --cancel",
         }
     )
 )
 @click.argument("claim")
-@click.option("--at", default="", metavar="TIME", help="take the newest copy up to this time (UTC), or the copy with this ID")
-@click.option("--yes", is_flag=True, help="do not ask before an empty copy, or one of an earlier claim, replaces data")
+@click.option("--at", default="", metavar="TIME", help="take the newest backup up to this time (UTC), or the backup with this ID")
+@click.option("--yes", is_flag=True, help="do not ask before an empty backup, or one of an earlier claim, replaces data")
 @click.option("--cancel", is_flag=True, help="stop the restore that is running, and keep the present data")
 @output_option
 @timeout_option
@@ -39,10 +39,10 @@ if TYPE_CHECKING:
 def restore(
     connection: NodeConnection, claim: str, *, at: str, yes: bool, cancel: bool, output: str, timeout: str, namespace: str
 ) -> None:
-    """Replace the data of a PersistentVolumeClaim with a copy.
+    """Replace the data of a PersistentVolumeClaim with a backup.
 
     If the claim's node is down, the claim gets another one. Otherwise the node restarts the programs that use it, and keeps the
-    present data aside for seven days. No program starts on the copy before it is whole and checked.
+    present data aside for seven days. No program starts on the backup before it is whole and checked.
     """
     from veil.client import backups
 
@@ -75,7 +75,7 @@ def _ordered(client: "BlockingClient", where: str, name: str, at: str, *, yes: b
         click.echo(f"interrupted: the node may have the order anyway. {_how_to_cancel(where, name)}", err=True)
         raise
     if not click.confirm("Restore it anyway?", err=True):
-        raise Refused(f"{name} was not restored", hint=f"`veil backup list pvc/{name}` shows the copies")
+        raise Refused(f"{name} was not restored", hint=f"`veil backup list pvc/{name}` shows the backups")
     return _ordered(client, where, name, at, yes=True)
 
 
@@ -107,7 +107,7 @@ def _restored(report: "Obj") -> list[str]:
     """Returns what to print. Raises Refused unless the data was replaced."""
     order = report["status"]["restore"]
     if order["phase"] != "Restored":
-        hint = "run `veil restore` again" if order.get("cancelled") else "remove the cause, or take an older copy with --at"
+        hint = "run `veil restore` again" if order.get("cancelled") else "remove the cause, or take an older backup with --at"
         raise Refused(f"{report['claim']} was not restored: {order['message']}", hint=hint)
     for note in order["notes"]:
         print_warning(note)
@@ -120,7 +120,7 @@ def _cancelled(report: "Obj") -> list[str]:
     """Returns what to print. Raises Refused unless the restore was stopped in time."""
     name, order = report["claim"], report["status"]["restore"]
     if order["phase"] == "Restored":
-        hint = "; ".join(order["notes"]) or f"`veil backup list pvc/{name}` shows other copies"
+        hint = "; ".join(order["notes"]) or f"`veil backup list pvc/{name}` shows other backups"
         raise Refused(f"it was too late: the restore has replaced the data of {name}", hint=hint)
     if not order["cancelled"]:
         hint = "look at the claim's data: a restore can fail after it has replaced that"

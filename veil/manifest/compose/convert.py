@@ -1,7 +1,7 @@
-"""Converts compose files to manifests: a service is a Deployment, or a Job if others wait for its end; a volume is a claim. A
-service that has a hostname is a StatefulSet.
+"""Converts compose files to manifests.
 
-What has no equal is remarked, never left out in silence. Files that a service mounts travel in ConfigMaps and Secrets.
+A service is a Deployment, a StatefulSet if it has a hostname, or a Job if others wait for its end. A volume is a claim.
+All that Veil lacks gets a warning. Files that a service mounts travel in ConfigMaps and Secrets.
 """
 
 import base64

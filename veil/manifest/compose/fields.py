@@ -1,4 +1,4 @@
-"""Translates each field of a compose file's service. What has no equal is remarked."""
+"""Translates each field of a compose file's service. A field that Veil lacks gets a warning."""
 
 import base64
 from collections.abc import Callable, Mapping

@@ -1,4 +1,4 @@
-"""A single Pod with ``once`` has one node for life, as in Kubernetes, and some fields that other templates lack. Pure.
+"""Honours further fields for Pods that keep one node for life (``once: true``), such as those of the virtual node. Pure.
 
 Other objects may be stored with these fields set aside. Honouring them there would replace their replicas at the next write.
 """

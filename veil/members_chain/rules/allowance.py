@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from veil.members_chain.rules.blocks import Grant
 
+# All validators have to agree on these figures: a change needs a new tag in genesis.py.
 MINUTE_GWEI = 1_500_000
 FULL_GWEI = 5 * 10**9
 """An account gets MINUTE_GWEI for each minute, until it has this."""

@@ -1,4 +1,4 @@
-"""Home nodes decide when a claim is copied or restored, and the node that has its data does the work.
+"""Home nodes decide when a claim is backed up or restored, and the node that has its data does the work.
 
 A home node orders each backup, because it has the namespace's key. The claim's node gets only the password derived for that
 claim.

@@ -1,4 +1,4 @@
-"""Backups join the node here."""
+"""Adds backups and restores to the node."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -35,7 +35,7 @@ from veil.wire.steering import place_of
 
 
 class BackupCapability(Capability):
-    """Copies and restores claims: as a home node of their namespace, and as the node that has their data."""
+    """Backs up and restores claims: as a home node of their namespace, and as the node that has their data."""
 
     def __init__(self, node: CoreParts) -> None:
         self._jobs = _make_jobs(node.base, node.state, node.work)
@@ -44,8 +44,8 @@ class BackupCapability(Capability):
 
     def loops(self) -> list[Periodic]:
         return [
-            Periodic("copies of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
-            Periodic("rules for copies", self._renew, RENEWAL_S, needs_chain=True),
+            Periodic("backups of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
+            Periodic("rules for backups", self._renew, RENEWAL_S, needs_chain=True),
             Periodic("jobs on claims", self._jobs.sync, JOBS_S),
         ]
 

@@ -1,4 +1,4 @@
-"""Decides when a claim is copied, which copy a restore takes, and which claims move together. Pure."""
+"""Decides when a claim is backed up, which backup a restore takes, and which claims move together. Pure."""
 
 import re
 from collections.abc import Sequence
@@ -13,16 +13,16 @@ from veil.types import Obj, rfc3339
 from veil.wire.peers.backups import ListedCopy
 
 FIRST_COPY_AFTER_S = 300
-"""A new rule waits this long for its first copy: the program has time to start, and a user to restore into a new claim."""
+"""A new rule waits this long for its first backup: the program has time to start, and a user to restore into a new claim."""
 
 RETRY_S = 300.0
-"""How long after a failed copy the next attempt begins."""
+"""How long after a failed backup the next attempt begins."""
 
 _COPY_ID = re.compile(r"[0-9a-f]{8,64}")
 
 
 def is_due(claim: BackedClaim, state: BackupState, now_s: float) -> bool:
-    """True from one period after the last copy began, so a node that was off makes up for it when it is back."""
+    """True from one period after the last backup began, so a node that was off makes up for it when it is back."""
     if not claim.place or claim.is_held or claim.rule.problem:
         return False
     return now_s >= (state.copied_s + claim.rule.period_s if state.copied_s else claim.since_s + FIRST_COPY_AFTER_S)
@@ -30,7 +30,7 @@ def is_due(claim: BackedClaim, state: BackupState, now_s: float) -> bool:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClaimBackups:
-    """Holds a claim's copies, the oldest first, and what a restore would replace."""
+    """Holds a claim's backups, the oldest first, and what a restore would replace."""
 
     name: str
     copies: Sequence[ListedCopy]
@@ -41,15 +41,15 @@ class ClaimBackups:
     is_waiting: bool = False
     """True if it waits for the data of a deleted claim, which no command takes back after a restore."""
     note: str = ""
-    """Why these are the recorded copies; empty if they are the repository's."""
+    """Why these are the recorded backups; empty if they are the repository's."""
 
     def fuller_than(self, copy: ListedCopy) -> ListedCopy | None:
-        """Returns the last copy with the data, if ``copy`` was made after the claim was emptied."""
+        """Returns the last backup with the data, if ``copy`` was made after the claim was emptied."""
         return next(iter(before_losses(self.copies[: self.copies.index(copy) + 1])), None)
 
 
 def copy_to_restore(known: ClaimBackups, at: str, *, confirmed: bool) -> ListedCopy:
-    """Returns the copy of :func:`chosen_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
+    """Returns the backup of :func:`chosen_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
 
     Raises RestoreNeedsConfirmation for a doubtful one that is not ``confirmed``, and what that function raises.
     """
@@ -59,20 +59,20 @@ def copy_to_restore(known: ClaimBackups, at: str, *, confirmed: bool) -> ListedC
         return copy
     own = [one for one in known.copies if one.size_bytes and one.id not in (known.earlier or ()) and not known.fuller_than(one)]
     better = known.fuller_than(copy) or (own[-1] if own else None)
-    other = f"`--at {better.id[:8]}` takes the copy of {_described(better)}; " if better else ""
+    other = f"`--at {better.id[:8]}` takes the backup of {_described(better)}; " if better else ""
     raise RestoreNeedsConfirmation(
-        f"the copy {copy.id[:8]} of {known.name}, of {_described(copy)}, {doubt}, so nothing was changed",
+        f"the backup {copy.id[:8]} of {known.name}, of {_described(copy)}, {doubt}, so nothing was changed",
         hint=f"{other}`--yes` restores this one anyway",
     )
 
 
 def _doubt(known: ClaimBackups, copy: ListedCopy, *, is_named: bool) -> str:
-    """Returns what speaks against a copy. Where nothing can be lost, only a choice that the user did not make is doubted."""
+    """Returns what speaks against a backup. Where nothing can be lost, only a choice that the user did not make is doubted."""
     has_data, is_emptied = known.has_files or known.is_waiting, known.fuller_than(copy) is not None
     if not copy.size_bytes and has_data:
         return "is empty, and would take the place of data"
     if is_emptied and (has_data or not is_named):
-        return "has less than a tenth of an older copy's data"
+        return "has less than a tenth of an older backup's data"
     return "was made of an earlier claim, and this one has data" if known.has_files and copy.id in (known.earlier or ()) else ""
 
 
@@ -81,19 +81,19 @@ def _described(copy: ListedCopy) -> str:
 
 
 def chosen_copy(name: str, copies: Sequence[ListedCopy], at: str) -> ListedCopy:
-    """Returns the copy whose ID begins with ``at``, or the newest that is no later than the time ``at``; without one, the newest.
+    """Returns the backup whose ID begins with ``at``, or the newest up to the time ``at``; without one, the newest.
 
     Raises NotFound, InvalidInput.
     """
     if not copies:
-        raise NotFound(f"there is no copy of {name}, so nothing was changed", hint=f"see `veil backup list pvc/{name}`")
+        raise NotFound(f"there is no backup of {name}, so nothing was changed", hint=f"see `veil backup list pvc/{name}`")
     if _COPY_ID.fullmatch(at):
         found = [one for one in copies if one.id.startswith(at)]
     else:
         found = [one for one in copies if not at or one.at_s <= _time_s(at)]
     if not found:
         oldest = rfc3339(min(one.at_s for one in copies))
-        raise NotFound(f"there is no copy of {name} for {at}, so nothing was changed", hint=f"the oldest is of {oldest}")
+        raise NotFound(f"there is no backup of {name} for {at}, so nothing was changed", hint=f"the oldest is of {oldest}")
     return max(reversed(found), key=lambda one: one.at_s)
 
 
@@ -104,7 +104,7 @@ def _time_s(text: str) -> float:
         return at.replace(tzinfo=at.tzinfo or UTC).timestamp()
     except (ValueError, OverflowError):
         raise InvalidInput(
-            f"{text!r} is neither a time nor a copy's ID", hint="write 2026-12-24 or 2026-12-24T03:00:00Z"
+            f"{text!r} is neither a time nor a backup's ID", hint="write 2026-12-24 or 2026-12-24T03:00:00Z"
         ) from None
 
 

@@ -40,7 +40,7 @@ def note_restore(directory: Path, job: bytes) -> None:
 
 
 def was_replaced(directory: Path, job: bytes) -> bool:
-    """True if that restore has put a copy in place. A restore exchanges directories, so the inode tells."""
+    """True if that restore has put a backup in place. A restore exchanges directories, so the inode tells."""
     with suppress(FileNotFoundError):
         noted_job, _, inode = _note(directory).read_text().partition(" ")
         return noted_job == job.hex() and inode != str(_inode(directory))

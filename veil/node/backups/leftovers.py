@@ -41,7 +41,7 @@ class BackupLeftovers:
         self._since_s: dict[str, float] = {}
 
     async def sync(self) -> None:
-        """Looks once. The copies themselves stay in their repository. Raises what the writer raises."""
+        """Looks once. The backups themselves stay in their repository. Raises what the writer raises."""
         now_s = self._clock.monotonic_s()
         left = {one["metadata"]["uid"]: one for one in self._left() if self._acts(one["metadata"]["namespace"])}
         self._since_s = {uid: self._since_s.get(uid, now_s) for uid in left}

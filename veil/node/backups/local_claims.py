@@ -13,7 +13,7 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.agent.ports import SessionSource
 from veil.agent.volumes.made_claims import MadeClaims
 from veil.backups.checked_claims import CHECKED, ListableClaim, LocalClaim  # noqa: TID251 - this module does the checks
-from veil.backups.secret import ClaimRepository
+from veil.backups.repositories import ClaimRepository
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.manifest.sidecars import lasting
 from veil.node.backups.directories import is_empty
@@ -99,7 +99,7 @@ class LocalClaims:
 
     async def to_work_on(self, claim: ClaimAddress, repository: ClaimRepository, *, held: bool) -> LocalClaim:
         """Returns the claim once this node has accepted it and it :meth:`is_here`. Raises Forbidden, Conflict, NotFound."""
-        if held:  # a copy needs the directory, which only an accepted claim has
+        if held:  # a backup needs the directory, which only an accepted claim has
             await self._require_accepted(claim, AGREE_WAIT_S)
         if not await _comes_true(lambda: self.is_here(claim, held=held), AGREE_WAIT_S):
             raise Conflict(_NOT_HERE)
@@ -122,7 +122,7 @@ class LocalClaims:
             raise Forbidden("it has not accepted a workload with data of this namespace", hint="start one that uses the claim")
 
     async def while_here(self, claim: ClaimAddress, work: asyncio.Future[Any], *, held: bool) -> None:
-        """Waits for ``work``, and stops it if the chain moves on: stale data must not become the newest copy. Raises Conflict."""
+        """Waits for ``work``, and stops it if the chain moves on: stale data must not be backed up. Raises Conflict."""
         try:
             while not (await asyncio.wait([work], timeout=LOOK_S))[0]:
                 if not self.is_here(claim, held=held):
@@ -163,11 +163,11 @@ class LocalClaims:
             async with asyncio.timeout(order.hook_timeout_s):
                 code, said = await _outcome(session)
         except TimeoutError:
-            raise DeadlineExceeded(f"the hook did not end within {order.hook_timeout_s} s, so no copy was made") from None
+            raise DeadlineExceeded(f"the hook did not end within {order.hook_timeout_s} s, so no backup was made") from None
         finally:
             await session.close()
         if code:
-            raise ContainerFailed(f"the hook ended with {code}, so no copy was made{f': {said}' if said else ''}")
+            raise ContainerFailed(f"the hook ended with {code}, so no backup was made{f': {said}' if said else ''}")
 
     def _hook_place(self, order: BackupOrder) -> tuple[ReplicaKey, str]:
         for one in self.users(order.claim):
@@ -177,7 +177,7 @@ class LocalClaims:
                 if container["name"] == order.hook_container or (mounts and not order.hook_container):
                     return one.key, str(container["name"])
         named = f" {order.hook_container}" if order.hook_container else ""
-        raise NotFound(f"no container{named} runs with this claim, so the hook cannot run and no copy was made")
+        raise NotFound(f"no container{named} runs with this claim, so the hook cannot run and no backup was made")
 
 
 async def _outcome(session: ExecSession) -> tuple[int, str]:

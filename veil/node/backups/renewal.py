@@ -22,4 +22,4 @@ async def renew_rules(store: ObjectStore, clock: Clock, apply: Callable[[Admitte
             await apply(Admitted.of(as_record(owner["metadata"]["namespace"], rules_name(rules.kind, rules.name), rules)), None)
 
     owners = [one for kind in (CLAIM, "Workload") for one in store.list(kind) if backup_rules(one) and not is_terminating(one)]
-    await look_at(owners, renew, for_what="the rule for its copies")
+    await look_at(owners, renew, for_what="the rule for its backups")

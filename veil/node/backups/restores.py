@@ -1,8 +1,8 @@
 """A home node orders a restore, and the acting one carries it out. Every step is on the chain, so another can take over.
 
-1. The order is recorded, with the copies that it takes.
+1. The order is recorded, with the backups that it takes.
 2. The claims are held: no program starts on them. If their node is gone they lose their place, and placement finds another.
-3. That node fetches and checks each copy, and only then exchanges the directories.
+3. That node fetches and checks each backup, and only then exchanges the directories.
 4. The result is recorded, and then the claims are released. After a failure they get their old place back in the same write.
 
 To cancel, any home node marks the order. The restore then fails, unless the claim's node says that it has replaced the data.
@@ -66,7 +66,7 @@ class Restores:
             try:
                 copies[other.name] = copy_to_restore(await copies_of(other), "" if is_id else at, confirmed=confirmed)
             except RestoreNeedsConfirmation as error:
-                hint = f"{other.name} moves with {claim.name}: `--at TIME` takes older copies of both; `--yes` restores these"
+                hint = f"{other.name} moves with {claim.name}: `--at TIME` takes older backups of both; `--yes` restores these"
                 raise RestoreNeedsConfirmation(error.message, hint=hint) from None
         for one in (claim, *others):
             self._errands.order(one, "restore")
@@ -77,7 +77,7 @@ class Restores:
             since_s=int(self._clock.now_s()),
             place=claim.place,
             moves=moves,
-            notes=tuple(f"missing: {one.name} has no copies, and starts empty" for one in bare),
+            notes=tuple(f"missing: {one.name} has no backups, and starts empty" for one in bare),
         )
 
         def ordered(state: BackupState) -> BackupState:
@@ -118,7 +118,7 @@ class Restores:
         raise Conflict(f"{claim.name} is not being restored", hint=shows)
 
     def _companions(self, claim: BackedClaim) -> list[BackedClaim]:
-        """Returns the other claims that have to leave the lost node with it. Raises Conflict if one of them has no copies."""
+        """Returns the other claims that have to leave the lost node with it. Raises Conflict if one of them has no backups."""
         named = bound_together(claim.name, self._store.list("Workload", claim.namespace))
         places = {name: place_of_claim(self._store.find(CLAIM, claim.namespace, name) or {}) for name in named}
         names = {name for name, place in places.items() if same_place(place, claim.place)}
@@ -126,13 +126,13 @@ class Restores:
         found = {name: backed_claim(self._store, claim.namespace, name) for name in sorted(names - known)}
         if bare := [name for name, one in found.items() if one is None]:
             raise Conflict(
-                f"{claim.name} has to share a node with the claim {bare[0]}, which has no copies, so nothing was changed",
+                f"{claim.name} has to share a node with the claim {bare[0]}, which has no backups, so nothing was changed",
                 hint=f"to go on with an empty one, run `veil delete pvc/{bare[0]}`, apply it again, and `veil discard` it",
             )
         return [one for one in found.values() if one]
 
     def _bare(self, claim: BackedClaim) -> list[BackedClaim]:
-        """Returns the other claims of its StatefulSet's replica that have no copies. They move with it, without their data."""
+        """Returns the other claims of its StatefulSet's replica that have no backups. They move with it, without their data."""
         there = [one for one in self._siblings(claim) if same_place(one.place, claim.place)]
         return [one for one in there if not backed_claim(self._store, claim.namespace, one.name)]
 
@@ -180,7 +180,7 @@ class Restores:
         return order is not None and order.unwanted
 
     def _claims(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
-        """Returns the claims that get a copy, and those of the replica that move along or are held along.
+        """Returns the claims that get a backup, and those of the replica that move along or are held along.
 
         A home node before 0.8.0 holds a whole replica, and so all claims that it gets afterwards.
         """

@@ -1,4 +1,4 @@
-"""Home nodes start the copies that are due and the restores that are ordered, and answer the API about both."""
+"""Home nodes start the backups that are due and the restores that are ordered, and answer the API about both."""
 
 import asyncio
 import logging
@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 BACKUPS_S = 5.0
 COPIES_AT_ONCE = 8
-"""How many scheduled copies of one namespace a home node orders from one node at a time."""
+"""How many scheduled backups of one namespace a home node orders from one node at a time."""
 
 LIST_WAIT_S = 15.0
 """How long a request waits for a repository's listing. A client gives up after 30 seconds."""
@@ -133,7 +133,7 @@ class BackupSupervision:
     def _claim(self, namespace: str, name: str) -> BackedClaim:
         if (claim := backed_claim(self._store, namespace, name)) is None:
             raise NotFound(
-                f"this node knows of no copies of {name}",
+                f"this node knows of no backups of {name}",
                 hint=f"give the claim the annotation {EVERY}: daily, and ask one of the namespace's home nodes",
             )
         return claim
@@ -167,7 +167,7 @@ class BackupSupervision:
             why = sentence(error)
         except TimeoutError:
             why = f"no answer within LIST_WAIT_S={LIST_WAIT_S:g} seconds"
-        state, note = state_of(claim, self._store), f"the repository was not read, so these are the recorded copies: {why}"
+        state, note = state_of(claim, self._store), f"the repository was not read, so these are the recorded backups: {why}"
         return known(copies=state.copies, earlier=state.earlier, has_files=bool(claim.place), note=note)
 
     def copy_now(self, namespace: str, name: str) -> Obj:
@@ -177,7 +177,7 @@ class BackupSupervision:
         if claim.is_held:
             raise Conflict(f"{name} is being restored", hint="wait for that")
         if _runs(self._copying.get(_key(claim))):
-            raise Conflict(f"a copy of {name} is being made", hint="it lacks the latest writes: try again when it has ended")
+            raise Conflict(f"a backup of {name} is being made", hint="it lacks the latest writes: try again when it has ended")
         self._copying[_key(claim)] = _follow(claim, lambda job: self._copy(claim, job))
         return self.report(namespace, name)
 
@@ -192,7 +192,7 @@ class BackupSupervision:
         async def copies_of(claim: BackedClaim) -> ClaimBackups:
             known = await self._copies(claim)
             if known.note and not known.copies:
-                raise NotFound(f"no copy of {claim.name} is known, so nothing was changed", hint=known.note)
+                raise NotFound(f"no backup of {claim.name} is known, so nothing was changed", hint=known.note)
             return known
 
         await self._restores.order(self._claim(namespace, name), at, copies_of, confirmed=confirmed)
@@ -214,17 +214,17 @@ def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None
             await work(job)
         except VeilError as error:
             job.error = sentence(error)
-            log.warning("copies of %s/%s: %s", claim.namespace, claim.name, job.error)
+            log.warning("backups of %s/%s: %s", claim.namespace, claim.name, job.error)
         except BaseException:
             job.error = "this node stopped following the job: its log says why"
             raise
 
-    job.task = asyncio.create_task(run(), name=f"copies of {claim.name}")
+    job.task = asyncio.create_task(run(), name=f"backups of {claim.name}")
     return job
 
 
 def _copied(state: BackupState, said: BackupAnswer, at_s: int) -> BackupState:
-    """A copy that cannot be restored counts as a failure too: no user reads the notes of a scheduled copy."""
+    """A backup that cannot be restored counts as a failure too: no user reads the notes of a scheduled backup."""
     state = replace(state, copies=said.copies, earlier=said.earlier, copied_s=at_s)
     obstacle = next((note for note in said.notes if note.startswith(CANNOT_RESTORE)), "")
     return _failed(state, obstacle, at_s) if obstacle else replace(state, failing=False)

@@ -10,7 +10,7 @@ import msgspec
 
 from veil.backups.checked_claims import LocalClaim
 from veil.backups.engine import BackupEngine
-from veil.backups.secret import claim_secret, parse_repository
+from veil.backups.repositories import claim_secret, parse_repository
 from veil.backups.snapshots import MadeBackup, StoredBackup
 from veil.config import BackupSettings
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
@@ -48,7 +48,7 @@ def access_of(secret: Obj, claim: BackedClaim) -> bytes:
 class ClaimWork:
     """Does the jobs. ``has_directories`` is false for a Kubernetes cluster, whose volumes the node cannot read.
 
-    Copies and restores need a slot. A hook runs in its own container, and so needs none.
+    Backups and restores need a slot. A hook runs in its own container, and so needs none.
     """
 
     def __init__(
@@ -70,13 +70,13 @@ class ClaimWork:
         self._slot_max_s = settings.timeout_s + 3 * STOP_WAIT_S
         """A restore stops programs before and after restic runs. The limits of its steps come first, and say more."""
         self._copying: dict[asyncio.Task[MadeBackup], str] = {}
-        """The running copies, each with its namespace."""
+        """The running backups, each with its namespace."""
 
     async def carry_out(self, sender: PeerId, order: BackupOrder, tell: Tell) -> BackupAnswer:
         """Returns the result of a job that has succeeded. Raises VeilError, OSError."""
         if not self._has_directories:
             raise Forbidden(
-                "it is a Kubernetes cluster, which neither copies nor restores claims",
+                "it is a Kubernetes cluster, which neither backs up nor restores claims",
                 hint="use that cluster's own backups, or keep the workload on machines with a nodeSelector",
             )
         try:
@@ -98,24 +98,24 @@ class ClaimWork:
             tell("running the hook")
             await self._claims.run_hook(order)
         answer = None
-        while answer is None:  # once more for each restore that a copy gives way to
+        while answer is None:  # once more for each restore that a backup gives way to
             tell("waiting for its turn")
             async with self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore):
                 answer = await (self._restore if is_restore else self._copy)(order, await checked(), tell, own=own)
         return answer
 
     def _make_way(self, namespace: str) -> None:
-        """Stops the namespace's newest copy if its restore would wait: programs wait for a restore, and a copy can take hours."""
+        """Stops the namespace's newest backup if its restore would wait: programs wait for a restore, and backups take long."""
         running = [task for task, of in self._copying.items() if of == namespace and not task.cancelling()]
         if running and self._slots.would_wait(namespace):
             running[-1].cancel()
 
     def has_replaced(self, claim: ClaimAddress, job: bytes) -> bool:
-        """True if the restore with that ID has put its copy in place."""
+        """True if the restore with that ID has put its backup in place."""
         return was_replaced(self._claims.directory(claim), job)
 
     async def _copy(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer | None:
-        """Returns None if the copy has given way to a restore."""
+        """Returns None if the backup has given way to a restore."""
         tell("copying")
         progress = partial(_tell_bytes, tell, "copying")
         copying = asyncio.create_task(
@@ -139,8 +139,8 @@ class ClaimWork:
     async def _restore(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer:
         tell("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
-        tell("fetching the copy")
-        directory, progress = claim.directory, partial(_tell_bytes, tell, "fetching the copy")
+        tell("fetching the backup")
+        directory, progress = claim.directory, partial(_tell_bytes, tell, "fetching the backup")
         await asyncio.to_thread(note_restore, directory, order.id)
         old = await asyncio.to_thread(place_aside, directory, int(self._clock.now_s() * 1000))
         restoring = asyncio.ensure_future(

@@ -1,4 +1,4 @@
-"""The reception of joiners joins the node here."""
+"""Lets the node receive requests to join from the machines that it has invited."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""The overview and the approvals join the node here."""
+"""Adds the cluster's overview, and approvals by the API, to the node."""
 
 from dataclasses import replace
 

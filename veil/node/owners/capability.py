@@ -1,4 +1,4 @@
-"""The garbage collector joins the node here."""
+"""Adds the garbage collector to the node."""
 
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.node.loop import Periodic

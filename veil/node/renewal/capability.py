@@ -1,4 +1,4 @@
-"""The renewal of the keys joins the node here."""
+"""Adds the renewal of the keys to the node."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Roles join the node here."""
+"""Adds roles and their bindings to the node."""
 
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Autoscaling joins the node here."""
+"""Adds autoscaling to the node."""
 
 from collections.abc import Mapping
 

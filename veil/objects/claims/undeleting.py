@@ -78,11 +78,13 @@ class Undeleting:
         if live is not None and place_of_claim(live):
             if held is not None and address_of(live) == held.address:
                 return None
-            raise Conflict(f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a copy")
+            raise Conflict(
+                f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a backup"
+            )
         if held is None:
             raise NotFound(
                 f"no node holds data of a deleted claim {name} in namespace {namespace}",
-                hint=f"a node holds it for {HELD_S // 86400} days; to restore a copy, apply the claim and run `veil restore`",
+                hint=f"a node holds it for {HELD_S // 86400} days; to restore a backup, apply the claim and run `veil restore`",
             )
         claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
         status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}

@@ -1,4 +1,7 @@
-"""Decides whether a Pod may leave its cluster. Veil's API judges all other fields. Pure."""
+"""Decides whether a Pod may leave its cluster. Pure.
+
+Veil's API then refuses the fields that no Pod may have there (:mod:`veil.manifest.fates.fields`).
+"""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Lets a home node ask the node that has a claim's data to copy it, to list its copies, or to restore one."""
+"""Lets a home node ask the node that has a claim's data to back it up, to list its backups, or to restore one."""
 
 from typing import Annotated, Literal
 
@@ -16,7 +16,7 @@ OLD_BACKUP = "backup/1"
 
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400
-"""Twice the most that a claim may keep: old copies stay while their removal fails."""
+"""Twice the most that a claim may keep: old backups stay while their removal fails."""
 
 ACCESS_MAX_BYTES = 32 * 1024
 """Room for a repository's address, its credentials, an ssh key and a certificate."""
@@ -42,7 +42,7 @@ class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
     hook_container: str = ""
     hook_timeout_s: Annotated[int, Meta(ge=0, le=HOOK_TIMEOUT_MAX_S)] = 0
     copy: _CopyId = ""
-    """The copy to restore."""
+    """The backup to restore."""
 
 
 class BackupStop(Message, frozen=True, tag="veil/backup-stop.1"):
@@ -65,7 +65,7 @@ class BackupProgress(Message, frozen=True, tag="veil/backup-progress.1"):
     step: _Text = ""
     error: _Text = ""
     copies: Annotated[tuple[ListedCopy, ...], Meta(max_length=COPIES_LISTED_MAX)] = ()
-    """The repository's copies after a copy or a listing, the oldest first."""
+    """The repository's backups after a backup or a listing, the oldest first."""
     notes: Annotated[tuple[_Text, ...], Meta(max_length=32)] = ()
 
 
@@ -73,7 +73,7 @@ class BackupAnswer(BackupProgress, frozen=True, tag="veil/backup-progress.2"):
     """Adds what a home node has to know before it lets a restore replace data, and after it has cancelled one."""
 
     earlier: Annotated[tuple[_CopyId, ...], Meta(max_length=COPIES_LISTED_MAX)] | None = None
-    """Those of the copies that were made of an earlier claim of that name; None if the node does not say."""
+    """Those of the backups that were made of an earlier claim of that name; None if the node does not say."""
     is_empty: bool = False
     """After a listing: true if the node has no file of the claim."""
     is_stopped: bool = False

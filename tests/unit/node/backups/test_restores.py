@@ -83,11 +83,11 @@ async def test_after_a_failure_the_claim_belongs_to_its_old_node_again(finds_a_n
     assert ("damaged" if finds_a_node else "no node accepted") in said["message"]
 
 
-@pytest.mark.parametrize("cause", ["no copy", "cache", "is deleted", "least version"])
+@pytest.mark.parametrize("cause", ["no backup", "cache", "is deleted", "least version"])
 async def test_a_restore_that_is_refused_changes_nothing(cause: str) -> None:
     home = await copied()
     home.dead.add(OLD)
-    if cause == "no copy":
+    if cause == "no backup":
         home.copies.clear()
     elif cause == "cache":
         await home.claim("cache", every="")
@@ -139,7 +139,7 @@ async def test_a_replicas_claim_without_copies_leaves_the_lost_node_too() -> Non
         home.bind(name, NEW)
     await home.run(20)
     assert ([home.steering(name) for name in OF_REPLICA], home.done("restore")) == ([AT_NEW] * 2, ["new"])
-    assert "missing: cache-db-0 has no copies, and starts empty" in home.status("data-db-0")["restore"]["notes"]
+    assert "missing: cache-db-0 has no backups, and starts empty" in home.status("data-db-0")["restore"]["notes"]
 
 
 async def test_a_replicas_claim_on_a_node_that_lives_keeps_its_place() -> None:

@@ -7,7 +7,7 @@ import pytest
 from tests.unit.node.backups.home import KEY, NEW, OLD, BackupHome
 from veil.api.backups import check_rules, record_rules
 from veil.api.metrics.backups import backup_metrics
-from veil.backups.secret import claim_password
+from veil.backups.repositories import claim_password
 from veil.backups.snapshots import CANNOT_RESTORE
 from veil.errors import Conflict, ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND

@@ -31,6 +31,6 @@ async def test_a_copy_gives_way_to_a_restore_of_its_namespace_that_lacks_a_slot(
         await asyncio.sleep(1)
         orders.append(await node.order("restore", db))
         await asyncio.sleep(TRANSFER_S / 2)
-        assert [await node.step(order) for order in orders] == [meanwhile, "copying", "fetching the copy"]
+        assert [await node.step(order) for order in orders] == [meanwhile, "copying", "fetching the backup"]
         await asyncio.sleep(TRANSFER_S)
         assert [await node.step(order) for order in orders] == ["copying", "copying", "done"]

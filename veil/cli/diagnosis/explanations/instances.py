@@ -61,7 +61,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "WaitingForClaim": (
         Cause.IN_PROGRESS,
         "Its PersistentVolumeClaims are being bound to its node on the chain. If they are on another node, it moves there. "
-        "During `veil restore` it waits until the copy is whole.",
+        "During `veil restore` it waits until the backup is whole.",
         WAIT,
     ),
     "DataHeld": (

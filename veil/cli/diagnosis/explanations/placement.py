@@ -15,7 +15,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "DataStays": (
         Cause.NONE_FITS,
         "Only the node that has its data can run it, and this node is down or has no room.",
-        "Start that node, make room on it, or update it. If it is lost, `veil restore` brings a copy to another node. To start "
+        "Start that node, make room on it, or update it. If it is lost, `veil restore` brings a backup to another node. To start "
         "without the data, delete its PersistentVolumeClaim, apply it again, and run `veil discard` on it.",
     ),
     "CapacityShort": (

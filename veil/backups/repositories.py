@@ -1,4 +1,4 @@
-"""Reads the Secret that says where a namespace's copies go, and derives each claim's password from the namespace's key.
+"""Reads from a namespace's Secret where its backups go (S3, SFTP, a folder), and derives each claim's password.
 
 All of it is a tenant's text. Each value is matched against what it may be, and restic gets an address that is put together
 again from the parts, so no other backend, option or variable reaches it. No message repeats a value: it may be a password that
