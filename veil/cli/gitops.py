@@ -9,6 +9,7 @@ from veil.cli.connection import NodeConnection, namespace_option, parse_duration
 from veil.cli.groups import CommandGroup
 from veil.cli.objects.diff import DIFFERENT, Comparing, show
 from veil.cli.output import columns, dump, progress, without_notes
+from veil.manifest.values.conditions import find_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -101,7 +102,7 @@ def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, ti
             return
         with progress(f"syncing {name}"):
             done = _handled(client, source, str(asked["at"]), where, timeout_s)
-    ready = _ready(done)
+    ready = find_condition(done, "Ready")
     if ready.get("status") != "True":
         raise Conflict(
             f"{name}: {ready.get('reason', '')}: {ready.get('message', '')}", hint=f"`veil why gitsource/{name}` says what to do"
@@ -156,7 +157,7 @@ def _waiting_commit(source: dict[str, Any]) -> str:
     """Returns the commit that a person can let pass. Raises Conflict where none waits: a later one may remove something else."""
     from veil.errors import Conflict
 
-    name, ready = source["metadata"]["name"], _ready(source)
+    name, ready = source["metadata"]["name"], find_condition(source, "Ready")
     commit = (source.get("status") or {}).get("lastAttemptedCommit")
     if ready.get("reason") not in NEED_CONFIRMATION or not commit:
         raise Conflict(f"no commit of {name} waits for confirmation", hint=f"`veil gitops reconcile {name}` says what it finds")
@@ -183,15 +184,10 @@ def _handled(client: "BlockingClient", source: dict[str, Any], asked: str, where
         ) from error
 
 
-def _ready(source: dict[str, Any]) -> dict[str, Any]:
-    conditions = (source.get("status") or {}).get("conditions") or []
-    return next((entry for entry in conditions if entry.get("type") == "Ready"), {})
-
-
 def _row(source: dict[str, Any]) -> list[Any]:
     from veil.api.kubernetes.tables import age
 
-    spec, status, ready = source.get("spec") or {}, source.get("status") or {}, _ready(source)
+    spec, status, ready = source.get("spec") or {}, source.get("status") or {}, find_condition(source, "Ready")
     synced, at_rest = status.get("lastSyncTime"), spec.get("suspend") and not source["metadata"].get("deletionTimestamp")
     return [
         source["metadata"]["name"],

@@ -6,10 +6,10 @@ while there are not enough members for them, the workload's condition ``UnderRep
 
 from collections.abc import Iterable
 from functools import cache
-from typing import Any
 
 from veil.homes.acting import ActingHome
 from veil.manifest.schemas import ANCHORED_KINDS
+from veil.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.outdated import Outdated
@@ -17,7 +17,7 @@ from veil.store.envelopes import demand_in, envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Clock, Digest, Epoch, Obj, PeerId, namespace_of, rfc3339
+from veil.types import Clock, Digest, Epoch, PeerId, namespace_of, rfc3339
 from veil.wire.objects import KINDS, Envelope, demand_id
 
 CONDITION = "UnderReplicated"
@@ -84,17 +84,10 @@ class Replication:
         live = self._store.find("Workload", envelope.namespace, envelope.name)
         if live is None:
             return
-        status: Obj = live.get("status") or {}
-        conditions: list[dict[str, Any]] = status.get("conditions") or []
-        before = next((one for one in conditions if one["type"] == CONDITION), None)
-        if (before is None and complete) or (before is not None and (before["status"] == "False") == complete):
+        if (find_condition(live, CONDITION).get("status", "False") == "False") == complete:
             return
-        shown = {
-            "type": CONDITION,
-            "status": "False" if complete else "True",
-            "reason": KEPT if complete else MISSING,
-            "message": "" if complete else "too few members keep copies of its parts: more copies are made when members return",
-            "lastTransitionTime": rfc3339(self._clock.now_s()),
-        }
+        message = "" if complete else "too few members keep copies of its parts: more copies are made when members return"
+        status, conditions, now = live.get("status") or {}, conditions_of(live), rfc3339(self._clock.now_s())
+        shown = new_condition(CONDITION, not complete, KEPT if complete else MISSING, message, before=conditions, now=now)
         others = [one for one in conditions if one["type"] != CONDITION]
         self._store.put({**live, "status": {**status, "conditions": [*others, shown]}})

@@ -10,6 +10,7 @@ from datetime import datetime
 from veil.errors import Forbidden
 from veil.manifest.ending import WorkOutcome, ended
 from veil.manifest.kubernetes.jobs import OF_TEMPLATE, is_job
+from veil.manifest.values.conditions import conditions_of
 from veil.manifest.values.container_resources import as_reserved
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.instance import desired_of
@@ -26,7 +27,7 @@ def outcome_of(workload: Obj) -> WorkOutcome | None:
         return ended(workload)
     if not desired.replicas or not is_job(workload["spec"]):
         return None
-    conditions, generation = (workload.get("status") or {}).get("conditions") or (), workload["metadata"]["generation"]
+    conditions, generation = conditions_of(workload), workload["metadata"]["generation"]
     true = {one["type"]: one for one in conditions if one["status"] == "True" and one.get("observedGeneration") == generation}
     if (end := true.get("Complete") or true.get("Failed")) is None:
         return None

@@ -4,20 +4,20 @@ from collections.abc import Iterable, Iterator
 
 from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import is_for_one_pod
+from veil.manifest.values.conditions import StatusCondition, find_condition
 from veil.types import Obj
 
 CLAIM_ENDING = "ClaimEnding"
 
 
-def condition_of(claim: Obj) -> Obj:
+def condition_of(claim: Obj) -> StatusCondition:
     """Returns the claim's state as a condition."""
     status = claim.get("status") or {}
     if is_terminating(claim):
         return {"reason": CLAIM_ENDING, "lastTransitionTime": claim["metadata"]["deletionTimestamp"]}
     if status.get("phase") == "Bound":
         return {"reason": "ClaimBound", "message": f"its data is on {status.get('veilNode') or 'a node that has left'}"}
-    by_type: dict[str, Obj] = {one["type"]: one for one in status.get("conditions") or ()}
-    return by_type.get("DataHeld", {"reason": "ClaimUnused"})
+    return find_condition(claim, "DataHeld") or {"reason": "ClaimUnused"}
 
 
 def waiting_notes(claims: Iterable[Obj]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from veil.chain.endpoints import finality
 from veil.cli.diagnosis.dealer_checks import of_dealers
 from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
 from veil.errors import ConfigInvalid, Untrusted
+from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
 
@@ -273,5 +274,5 @@ def _of_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
         yield CheckResult("Versions", Level.WARN, said, "they work together; update the older ones, one after the other")
 
 
-def _conditions(node: Obj) -> dict[str, Obj]:
-    return {entry["type"]: entry for entry in (node.get("status") or {}).get("conditions") or []}
+def _conditions(node: Obj) -> dict[str, StatusCondition]:
+    return {entry["type"]: entry for entry in conditions_of(node)}

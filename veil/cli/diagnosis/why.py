@@ -16,6 +16,7 @@ from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.diagnosis.platforms import image_notes, program_notes
 from veil.cli.examples import examples
 from veil.cli.output import dump
+from veil.manifest.values.conditions import StatusCondition, conditions_of, find_condition
 from veil.types import Obj
 
 if TYPE_CHECKING:
@@ -132,7 +133,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
 def of_instance(instance: Obj) -> list[Diagnosis]:
     """Returns the condition that keeps it back (or says that it runs), then what else is not as it should be."""
     status = instance.get("status") or {}
-    conditions = {entry["type"]: entry for entry in status.get("conditions") or []}
+    conditions = {entry["type"]: entry for entry in conditions_of(instance)}
     placed, ready = conditions.pop("Placed", {}), conditions.pop("Ready", {})
     main = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
     reason = str(main[1].get("reason") or status.get("reason") or "")
@@ -153,7 +154,7 @@ def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
             before = grouped.setdefault((diagnosis.condition, diagnosis.reason), diagnosis)
             if before is not diagnosis:
                 grouped[diagnosis.condition, diagnosis.reason] = before._replace(subjects=before.subjects + diagnosis.subjects)
-    conditions = (workload.get("status") or {}).get("conditions") or []
+    conditions = conditions_of(workload)
     over = [entry for entry in conditions if entry["type"] == "Failed" and entry["status"] == "True"]
     against = over or [entry for entry in conditions if entry["type"] != "Failed" and entry["status"] == "False"]
     reasons = {diagnosis.reason for diagnosis in grouped.values()}
@@ -171,10 +172,10 @@ def _of_trial(trial: Obj) -> list[Diagnosis]:
     from veil.cli.diagnosis.rule_notes import trial_message
 
     status = trial.get("status") or {}
-    placed: Obj = next((entry for entry in status.get("conditions") or [] if entry["type"] == "Placed"), {})
+    placed = find_condition(trial, "Placed")
     ended = status.get("trial")
     against = [] if ended and ended["places"] >= ended["replicas"] else [ended or placed]
-    entries = [{"reason": "Trial", "message": trial_message(trial)}, *against]
+    entries: list[StatusCondition] = [{"reason": "Trial", "message": trial_message(trial)}, *against]
     todo = "Change the workload or the cluster, and ask again: an answered trial is not retried." if ended else ""
     question, *reasons = (_diagnosis("Workload", trial, "Placed", entry) for entry in entries)
     return [question, *(one._replace(todo=todo) for one in reasons)]
@@ -182,14 +183,14 @@ def _of_trial(trial: Obj) -> list[Diagnosis]:
 
 def of_service(service: Obj) -> list[Diagnosis]:
     """Returns what keeps clients from it, inside and outside; else that it is reached."""
-    conditions = (service.get("status") or {}).get("conditions") or []
+    conditions = conditions_of(service)
     against = [entry for entry in conditions if entry["status"] != "True"]
     return [_diagnosis("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
 
 
 def of_ingress(ingress: Obj) -> Diagnosis:
     """Returns the diagnosis of its only condition, which says whether its sites are served."""
-    conditions = (ingress.get("status") or {}).get("conditions") or [{"type": "Ready"}]
+    conditions = conditions_of(ingress) or [{"type": "Ready"}]
     return _diagnosis("Ingress", ingress, conditions[0]["type"], conditions[0])
 
 
@@ -203,8 +204,7 @@ def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
 
 def of_source(source: Obj) -> Diagnosis:
     """Returns the diagnosis of the source's condition Ready, unless it is suspended."""
-    conditions = (source.get("status") or {}).get("conditions") or []
-    ready: Obj = next((entry for entry in conditions if entry["type"] == "Ready"), {})
+    ready = find_condition(source, "Ready")
     if (source.get("spec") or {}).get("suspend") and not source["metadata"].get("deletionTimestamp"):
         ready = {"reason": "Suspended"}
     return _diagnosis("GitSource", source, "Ready", ready)
@@ -215,13 +215,12 @@ def of_keys(nodes: list[Obj]) -> Diagnosis:
     from veil.errors import NotFound
 
     for node in nodes:
-        for entry in (node.get("status") or {}).get("conditions") or []:
-            if entry["type"] == "KeysRenewed":
-                return _diagnosis("Node", node, entry["type"], entry)
+        if entry := find_condition(node, "KeysRenewed"):
+            return _diagnosis("Node", node, entry["type"], entry)
     raise NotFound("this node reports nothing about a renewal of the keys", hint="update it, and see `veil doctor`")
 
 
-def _diagnosis(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
+def _diagnosis(kind: str, obj: Obj, condition: str, entry: StatusCondition) -> Diagnosis:
     message, status = entry.get("message") or "", obj.get("status") or {}
     if kind == "Instance" and not message:
         message = status.get("message") or ""
@@ -286,8 +285,7 @@ def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:
     """Adds :func:`node_notes`. If the committee is short of a member that has left, the advice is a rotation."""
     from veil.cli.diagnosis.node_checks import ADVICE
 
-    conditions = [entry for node in nodes for entry in (node.get("status") or {}).get("conditions") or []]
-    has_left = any(entry["type"] == "KeyHolders" and entry["status"] == "False" for entry in conditions)
+    has_left = any(find_condition(node, "KeyHolders").get("status") == "False" for node in nodes)
     rotate = has_left and diagnosis.cause in (Cause.QUORUM_MISSING, Cause.DECRYPTION_UNCHECKED)
     todo = f"A committee member has left the cluster, so {ADVICE['KeyHolders']}." if rotate else ""
     return diagnosis._replace(notes=tuple(node_notes(nodes)), todo=todo)
@@ -371,7 +369,7 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     for node in nodes if place else ():
         status = node.get("status") or {}
         if is_at(place, parse_peer_id(status["peerID"])):
-            reached: Obj = next((one for one in status.get("conditions") or [] if one["type"] == "Reachable"), {})
+            reached = find_condition(node, "Reachable")
             away = "" if reached.get("status") == "True" else f", which is not reached from here ({reached.get('reason', '')})"
             yield f"its data is on {node['metadata']['name']}{away}: no other node can run it"
             return
@@ -435,8 +433,7 @@ def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
 def mark_notes(nodes: list[Obj]) -> Iterator[str]:
     """Yields which nodes members have marked down on chain."""
     for node in nodes:
-        conditions = (node.get("status") or {}).get("conditions") or []
-        if any(entry["type"] == "Eligible" and entry.get("reason") == "MarkedDown" for entry in conditions):
+        if find_condition(node, "Eligible").get("reason") == "MarkedDown":
             yield f"{node['metadata']['name']} is marked down"
 
 
@@ -444,7 +441,7 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
     """Yields nodes that are not reached from here, and parts of this node that do not work."""
     for node in nodes:
         name, status = node["metadata"]["name"], node.get("status") or {}
-        for entry in status.get("conditions") or []:
+        for entry in conditions_of(node):
             if entry["type"] == "Reachable" and entry["status"] != "True" and status.get("phase") in ("Active", "Cordoned"):
                 yield f"{name} is not reached from here ({entry.get('reason', '')})"
             elif entry["type"] in ("KeysReady", "KeyHolders", "KeysRenewed", "FheReady") and entry["status"] == "False":

@@ -16,6 +16,7 @@ from veil.errors import ConfigInvalid, Unavailable
 from veil.founding.answers import members_answers, read_answers
 from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
 from veil.founding.survival import TWO_ORGANISATIONS
+from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.members_chain.files import ChainFiles
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Obj
@@ -75,8 +76,8 @@ def unmet(node: Obj, kinds: Collection[str]) -> list[str]:
     return [found[kind]["message"] or found[kind]["reason"] for kind in lacking]
 
 
-def _conditions(node: Obj) -> dict[str, Obj]:
-    return {one["type"]: one for one in node.get("status", {}).get("conditions", ())}
+def _conditions(node: Obj) -> dict[str, StatusCondition]:
+    return {one["type"]: one for one in conditions_of(node)}
 
 
 def print_report(directory: Path, output: str) -> None:

@@ -12,6 +12,7 @@ from veil.cli.connection import NodeConnection, namespace_option, parse_duration
 from veil.cli.examples import examples
 from veil.cli.output import print_error
 from veil.errors import VeilError
+from veil.manifest.values.conditions import conditions_of
 from veil.types import LogOptions
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     workload = client.find(WORKLOADS, name, where)
     if workload is None:
         raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
-    if any(one["reason"] == "Withheld" for one in (workload.get("status") or {}).get("conditions") or ()):
+    if any(one["reason"] == "Withheld" for one in conditions_of(workload)):
         raise Forbidden(
             f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",
             hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view`",

@@ -10,6 +10,7 @@ from veil.cli.connection import NodeConnection, names_of, namespace_option, pars
 from veil.cli.examples import examples
 from veil.cli.objects.jsonpath import rendered
 from veil.cli.output import progress
+from veil.manifest.values.conditions import StatusCondition, conditions_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -130,10 +131,8 @@ def _await_condition(
         ) from error
 
 
-def _condition(obj: dict[str, Any], name: str) -> dict[str, Any]:
-    conditions = (obj.get("status") or {}).get("conditions") or []
-    found: dict[str, Any] = next((item for item in conditions if item.get("type", "").lower() == name.lower()), {})
-    return found
+def _condition(obj: dict[str, Any], name: str) -> StatusCondition:
+    return next((one for one in conditions_of(obj) if one.get("type", "").lower() == name.lower()), StatusCondition())
 
 
 def _is_as_wanted(obj: dict[str, Any], wanted: tuple[str, str]) -> bool:
@@ -160,7 +159,7 @@ def _state(obj: dict[str, Any], name: str) -> str:
     parts = [str(condition[key]) for key in ("reason", "message") if condition.get(key)]
     if parts:
         return f" ({': '.join(parts)})"
-    others = [item["type"] for item in (obj.get("status") or {}).get("conditions") or []]
+    others = [item["type"] for item in conditions_of(obj)]
     return (
         f" (it has no such condition, only {', '.join(others)})" if others and not condition else " (nothing is known of it yet)"
     )

@@ -1,4 +1,4 @@
-"""GitOps joins the node here. The controllers' process applies the commits, so the node only shows statuses and previews."""
+"""Adds GitOps to the node. The controllers' process applies the commits, so the node only shows statuses and previews."""
 
 from collections.abc import Mapping
 from dataclasses import replace

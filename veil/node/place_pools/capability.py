@@ -1,4 +1,4 @@
-"""Pools join the node here: where it acts for a namespace, it watches which replicas wait for the committee."""
+"""Adds pools of places to the node: where it acts for a namespace, it watches which replicas wait for the committee."""
 
 import asyncio
 from contextlib import suppress

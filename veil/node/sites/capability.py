@@ -1,4 +1,4 @@
-"""Sites join the node here. A node serves them only for namespaces that its operator owns."""
+"""Adds web sites to the node. A node serves them only for namespaces that its operator owns."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""Task pools join the node here, both where it is a home node and where it holds slots."""
+"""Adds task pools to the node, both where it is a home node and where it holds slots."""
 
 from collections.abc import Mapping
 from dataclasses import replace

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from veil.cli.diagnosis.explanations.causes import WAIT
+from veil.manifest.values.conditions import conditions_of
 from veil.types import Obj
 
 CLUSTERS: dict[str, tuple[str, str]] = {
@@ -41,6 +42,6 @@ CLUSTERS: dict[str, tuple[str, str]] = {
 def cluster_notes(nodes: list[Obj]) -> Iterator[str]:
     """Yields why the node that answered refuses replicas that its quota has room for. A missing guard refuses none."""
     for node in nodes:
-        for entry in (node.get("status") or {}).get("conditions") or []:
+        for entry in conditions_of(node):
             if entry["status"] == "False" and entry.get("reason") in CLUSTERS.keys() - {"GuardAway"}:
                 yield f"{node['metadata']['name']}: {entry['type']} is False ({entry['reason']}): {entry.get('message', '')}"
