@@ -9,7 +9,7 @@ from pathlib import Path
 
 from docs.reference import cli_page, kind_pages, kubernetes_page
 from docs.reference.markdown import table
-from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
+from veil.access.table import READERS, Content, Party
 from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, keys, network, placement
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
 
@@ -20,7 +20,6 @@ def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
-        "readers.md": {"By request": _requests()},
         "conditions.md": _reasons(),
         "kubernetes-fields.md": kubernetes_page.tables(),
         "settings.md": {
@@ -47,17 +46,6 @@ def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
 def _readers() -> list[list[str]]:
     rows = [[str(content), *(str(READERS[content][party]) for party in Party)] for content in Content]
     return [["", *map(str, Party)], *rows]
-
-
-def _requests() -> list[list[str]]:
-    """Returns the requests and paths, grouped by what their answers reveal."""
-    rows = [["what", "requests between nodes", "kinds and paths of the API"]]
-    for content in Content:
-        asked = [name for name, told in REQUESTS.items() if content in told]
-        served = [name for paths in (KINDS, SUBRESOURCES, ROUTES) for name, told in paths.items() if told is content]
-        rows.append([str(content), *(", ".join(f"`{name}`" for name in names) or "–" for names in (asked, served))])
-    taken = ", ".join(f"`{name}`" for name, told in REQUESTS.items() if not told)
-    return [*rows, ["whether the message was accepted", taken, "–"]]
 
 
 def _reasons() -> dict[str, list[list[str]]]:

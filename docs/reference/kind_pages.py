@@ -1,21 +1,19 @@
 """Makes the pages of kinds that no how-to describes. Veil's own kinds get a table of their fields, from their schemas."""
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 from docs.reference.markdown import MADE, cell, table
 from veil.manifest.schemas import schema
 
-MANIFESTS = Path(__file__).parents[2] / "manifests"
+_TEMPLATE, _CONTAINERS = "spec.template", "spec.template.containers"
 
 WORKLOAD = """# Workload
 
 A Workload runs containers in a number of replicas. Veil chooses a node for each replica by a computation on encrypted figures.
-
 {example}
 
-- [Run a workload](../how-to/run-a-workload.md) has the commands, and [template.md](template.md) the fields of `spec.template`.
+- [Run a workload](../how-to/run-a-workload.md) has the commands, and [template.md](template.md) says more of `spec.template`.
 - A change of `replicas` does not restart running replicas. A change of the template replaces them, as `strategy` says.
 - A Workload with `parallelism` and `template.backoffLimit` is a Job, as in Kubernetes. Its first failed replica stops the others.
   Once it has finished, a change of its deadline, `backoffLimit`, policies, `parallelism`, `placement` or labels runs nothing, and
@@ -28,7 +26,6 @@ A Workload runs containers in a number of replicas. Veil chooses a node for each
 NAMESPACE = """# Namespace
 
 A Namespace is a group of objects with an owner. Other accounts can write in it only with the owner's permission.
-
 {example}
 
 Its **home nodes** receive the status, logs and sealed parts of all its objects. Name up to three, so that the namespace works
@@ -39,7 +36,6 @@ while one is down; `veil get nodes -o yaml` has their `peerID`. Its owner can [s
 CRONJOB = """# CronJob
 
 A CronJob starts a Workload on a schedule. Each run is a Workload of its own, named after the time at which it was due.
-
 {example}
 
 - `veil get workloads -l veil.dev/cronjob=NAME` lists the runs. `veil delete cronjob/NAME` deletes them too.
@@ -109,7 +105,7 @@ at most half of it, which leaves the rest for rollouts and repairs. Their unused
 def pages() -> dict[str, str]:
     """Returns each page by its file name."""
     return {
-        "workload.md": _kind("Workload", WORKLOAD, "hello.yaml", without="spec.template"),
+        "workload.md": _kind("Workload", WORKLOAD, "hello.yaml"),
         "cronjob.md": _kind("CronJob", CRONJOB, "cronjob.yaml", without="spec.workload"),
         "autoscaler.md": f"{AUTOSCALER}\n{MADE}\n",
         "namespace.md": _kind("Namespace", NAMESPACE, "namespace.yaml"),
@@ -122,8 +118,10 @@ def _fields(kind: str, without: str) -> list[list[str]]:
     def rows(part: dict[str, Any], path: str) -> Iterator[list[str]]:
         for name, below in part.get("properties", {}).items():
             here = f"{path}.{name}"
-            yield [f"`{here}`", _type(below), cell(_said(below))]
-            if here != without and name != "conditions":
+            yield [f"`{here}`", _type(below), cell(_said(below, f"{kind.lower()}.{here}"))]
+            if here == _CONTAINERS:
+                yield from rows(below["items"], here)
+            elif here != without and name != "conditions" and not path.startswith(_TEMPLATE):
                 yield from rows(below, here)
 
     parts = schema(kind)["properties"]
@@ -131,7 +129,7 @@ def _fields(kind: str, without: str) -> list[list[str]]:
 
 
 def _kind(kind: str, introduction: str, manifest: str, without: str = "") -> str:
-    example = f"```yaml\n{(MANIFESTS / manifest).read_text().strip()}\n```"
+    example = f"[{manifest}](../../manifests/{manifest}) is an example."
     return f"{introduction.format(example=example)}\n## Fields\n\n{MADE}\n\n{table(_fields(kind, without))}"
 
 
@@ -142,8 +140,9 @@ def _type(part: dict[str, Any]) -> str:
     return f"list of {_type(part['items'])}s" if kind == "array" and "items" in part else kind
 
 
-def _said(part: dict[str, Any]) -> str:
-    said = [str(part.get("description", ""))]
+def _said(part: dict[str, Any], path: str) -> str:
+    summary, _, corner_cases = str(part.get("description", "")).partition("\n\n")
+    said = [summary]
     if "enum" in part:
         said.append(f"One of {', '.join(f'`{one}`' for one in part['enum'] if one)}.")
     if "minimum" in part and "maximum" in part:
@@ -151,4 +150,6 @@ def _said(part: dict[str, Any]) -> str:
     if part.get("default") not in (None, {}, ""):
         default = part["default"]
         said.append(f"Default: `{str(default).lower() if isinstance(default, bool) else default}`.")
+    if corner_cases:
+        said.append(f"`veil explain {path}` says more.")
     return " ".join(text for text in said if text)

@@ -33,11 +33,12 @@ async def _tutorial(reader: Reader) -> None:
     said = await reader.follow(page, "2. Run a workload")
     assert "node-2" in said
     assert "instance.veil.dev/spread-" in said, "kubectl lists the instances"
-    await reader.follow(page, "3. Ask why", only=0)
+    await reader.follow(page, "3. Ask why", line="apply")
+    await reader.follow(page, "3. Ask why", line="wait")
     async with asyncio.timeout(PATIENCE_S):
-        while "none-fits" not in await reader.follow(page, "3. Ask why", only=1):
+        while "none-fits" not in await reader.follow(page, "3. Ask why", line="why"):
             await asyncio.sleep(1)
-    await reader.follow(page, "3. Ask why", only=2)
+    await reader.follow(page, "3. Ask why", line="delete")
     await reader.follow(page, "4. Change it")
     assert "node/node-2 drained" in await reader.follow(page, "5. Take a node")
     await reader.follow(page, "7. Clean up")

@@ -7,7 +7,7 @@ A fenced block that begins with ```` ```sh ```` is to be typed as it stands. One
 import re
 import shlex
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 DOCS = Path(__file__).parents[2] / "docs"
@@ -30,6 +30,9 @@ class Block:
 
     def __str__(self) -> str:
         return f"{self.page}:{self.line} ({self.heading})"
+
+    def lines_with(self, words: str) -> "Block":
+        return replace(self, text="".join(line for line in self.text.splitlines(keepends=True) if words in line))
 
     def commands(self) -> Iterator[list[str]]:
         """The words after each `veil` that is called in it."""

@@ -46,12 +46,14 @@ class Reader:
         with (self.home / ".session").open("a") as session:
             session.writelines(f"export {name}={shlex.quote(value)}\n" for name, value in values.items())
 
-    async def follow(self, page: str, heading: str, *, only: int | None = None, timeout_s: float = 300.0) -> str:
+    async def follow(self, page: str, heading: str, *, only: int | None = None, line: str = "", timeout_s: float = 300.0) -> str:
         """Type the blocks below the heading that begins so, or ``only`` one of them; what they print.
 
-        A block that fails ends the test.
+        With ``line``, only the lines that contain it. A block that fails ends the test.
         """
         found = [block for block in blocks(page) if block.typed and block.heading.startswith(heading)]
+        if line:
+            found = [block.lines_with(line) for block in found if line in block.text]
         assert found, f"{page} has nothing to type under {heading!r}"
         said = ""
         for block in found if only is None else [found[only]]:

@@ -113,7 +113,7 @@ class Story(Organisations):
         """Logs, at each organisation."""
         names = {one.name for one in self.operators[:3]}
         for one in self.operators[:3]:
-            assert set(re.findall(r"hello from (\S+)", await one.follow(NODE, "Read its output"))) == names
+            assert set(re.findall(r"hello from (\S+)", await one.follow(NODE, "5. Run something", line="veil logs"))) == names
 
     async def joining(self) -> None:
         await self.join(self.operators[3])
@@ -125,7 +125,7 @@ class Story(Organisations):
         await all_succeed([Terminal.following(one, "Make the next epoch") for one in (a, b, d)])
         await a.follow(CEREMONY, "Make the next epoch", only=1)
         prepared = re.compile(r"^2 +Prepared +1/1 +3 ", re.M)
-        await self.until(lambda: a.follow(CEREMONY, "Wait until"), prepared.search, "the next keys are prepared")
+        await self.until(lambda: a.follow(CEREMONY, "Activate it", line="list"), prepared.search, "the next keys are prepared")
         assert "as twins" in json.loads((await a.types("veil key show 2 -o json")).out)["trust"]
         await a.follow(CEREMONY, "Activate it")
 

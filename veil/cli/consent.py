@@ -50,6 +50,9 @@ def consent(digest: Digest, allow_one: bool, output: str, directory: Path) -> No
     Nodes use an epoch once all its members consent, and a threshold of the last committee, of more than half of its
     organisations. For a cluster's first epoch every node needs its own operator's consent. `veil key ceremony` consents for the
     node on which it runs.
+
+    A node that was away accepts the epochs that it missed in turn, by the consents that other nodes keep. A node with
+    VEIL_KEY_EPOCHS=any, as in `veil dev`, accepts and consents to every epoch: set that only where you hold KEY_ADMIN alone.
     """
     _show(asyncio.run(_agree(digest, directory, alone=False, allow_one=allow_one)), output)
 
@@ -64,6 +67,10 @@ def accept(digest: Digest, allow_one: bool, output: str, directory: Path) -> Non
 
     This is for a cluster whose committee is lost, and for a new node before its first start. The epoch's committee can read all
     that the node seals, so take DIGEST from operators that you trust, not from the chain.
+
+    A node keeps what it has accepted in VEIL_DIR/consents. Without that folder it counts as new. A node that was away trusts
+    the last committee that it knew: if a threshold of those members may have been broken into since, remove the folder and run
+    `veil key accept DIGEST` before you start the node.
     """
     _show(asyncio.run(_agree(digest, directory, alone=True, allow_one=allow_one)), output)
 

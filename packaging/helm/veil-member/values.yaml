@@ -7,6 +7,8 @@ image: ""
 imagePullSecrets: []
 # Other operators' pods get none of these logins. If `image` needs one, name an image with python3 (3.11 or later) that needs
 # none, such as docker.io/library/python:3.13-alpine. It runs the gate that starts before their containers.
+# From Kubernetes 1.35 on, a kubelet wants the login also for an image that the machine has. The node tries the gate's image every
+# hour (GateImageUnusable).
 gateImage: ""
 
 # The file node.env from the registry's administrator: --set-file registry=node.env
@@ -17,11 +19,22 @@ settings: {}
 
 operator:
   # A Secret of this namespace with an existing account: `key` holds a keystore or a raw key, and `passphrase` the keystore's.
+  #   kubectl -n veil-member create secret generic operator --from-file=key=KEYSTORE --from-file=passphrase=FILE
   # Without it the node makes an account at its first start.
   secret: ""
 
 # The most that Instances reserve together. The node offers as much of it as its placeholders hold.
 # A container without figures can use more, unless a LimitRange gives it a default limit (docs/reference/pods.md).
+# A replica's claims count against quota.ephemeralStorage in the offer.
+# Placeholders and Instances each have a ResourceQuota with the whole figure, and the node keeps their sum within it. The node,
+# the guard and the trial have a small one besides. Under a further quota that counts all pods, the node offers half of its rest
+# at a time.
+#
+# A LimitRange's default also limits the CPU of the chart's own pods. Its min may be up to 100m and 128 MiB, which the trial of
+# NetworkPolicies requests; raise the resources below to it. The node does not offer a rest of the quota below that min. Its max
+# has to admit the chart's pods, 250m for the gate, and a placeholder: at most a quarter of the quota, 2 cores and 8 GiB.
+# A quota on limits.cpu or limits.memory bounds the offer. Add a default, or it refuses containers without such a limit, also the
+# chart's. A pod with a gate counts at least 250m and 128 MiB.
 quota:
   cpu: 4
   memory: 8Gi
@@ -41,9 +54,18 @@ network:
 # The administrators make these two.
 priorityClasses:
   instance: veil-instance
+  # Placeholders tolerate no taints and have no runtime class, so they hold no room that is reserved in these ways. Give their
+  # PriorityClass the lowest value in the cluster, or Instances evict other pods first. Below −10, autoscalers add no machines for
+  # them.
+  # A placeholder's limits equal its requests. So a kubelet with the CPU policy static sets cores aside for one that has whole
+  # cores.
   placeholder: veil-placeholder
 
 # The storage classes for workloads' claims, the default first. Without any, the node accepts no claims.
+# Claims are ReadWriteOnce, and belong to the template's fsGroup or to the group 65533. Pods that share one run on one machine.
+# Claims grow if the class allows it, and are deleted seven days after Veil's claim.
+# A server with claims has its own host name from Kubernetes 1.35 on. Before that only HOSTNAME has it, and hostname prints the
+# pod's name, which ends in the replica's number.
 storageClasses: []
 # The runtime classes that workloads may ask for, the default first: [runc, confidential=kata-qemu-snp]
 runtimeClasses: []

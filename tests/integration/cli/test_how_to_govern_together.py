@@ -67,29 +67,29 @@ async def _govern(chain: DevChain, root: Path) -> None:
     await safe.make(second.home / "approve.json", owners[0], owners[2])
     assert (await second.types("veil node approve $PEER --print-call --from $SAFE")).err.count("status Active") == 1
 
-    await second.follow(PAGE, "4. Change roles")
+    await second.follow(PAGE, "4. Change roles", line="grant")
     await safe.make(second.home / "grant.json", *owners[:2])
     assert await _coming(third) == f"{owners[0].address} gets the role NODE_ADMIN"
     await _wait(chain)
-    await third.follow(PAGE, "After the delay")
+    await third.follow(PAGE, "4. Change roles", line="execute")
     await safe.make(third.home / "execute.json", *owners[1:])
     assert owners[0].address in (await third.types("veil registry role list")).out
 
-    code = re.findall(r"implementation: +(0x\w+)", await first.follow(PAGE, "6. Upgrade"))[0]
+    code = re.findall(r"implementation: +(0x\w+)", await first.follow(PAGE, "5. Upgrade", line="--only-code"))[0]
     second.knows(CODE=code)
-    await second.follow(PAGE, "Schedule it")
+    await second.follow(PAGE, "5. Upgrade", line="--code")
     await safe.make(second.home / "upgrade.json", *owners[:2])
     assert await _coming(third) == f"the registry's code becomes that at {code}"
-    await third.follow(PAGE, "5. Disagree")
+    await third.follow(PAGE, "4. Change roles", line="cancel")
     await safe.make(third.home / "cancel.json", *owners[1:])
-    assert (await third.follow(PAGE, "See what is coming")) == ""
+    assert (await third.follow(PAGE, "4. Change roles", line="changes")) == ""
     await safe.make(second.home / "upgrade.json", *owners[:2])
     await _wait(chain)
-    await second.follow(PAGE, "Two weeks later")
+    await second.follow(PAGE, "5. Upgrade", line="--execute")
     await safe.make(second.home / "upgraded.json", *owners)
     assert re.search(rf"implementation: +{code}\n", (await third.types("veil registry status")).out)
 
-    await first.follow(PAGE, "7. Pause")
+    await first.follow(PAGE, "6. Pause")
     await safe.make(first.home / "unpause.json", *owners[:2])
     assert await _coming(third) == "the pause ends"
 
@@ -123,23 +123,24 @@ async def _decide(chain: DevChain, root: Path) -> None:
     assert re.search(r"timelock\n +governor\n", await readers[1].follow(PAGE, "2. Check"))
     first.knows(TIMELOCK=timelock)
     await _wait(chain, 1)
-    proposal = re.findall(r"proposal: +(\w+)", await first.follow(PAGE, "Propose"))[0]
+    proposal = re.findall(r"proposal: +(\w+)", await first.follow(PAGE, "Decide", line="grant.json"))[0]
     await _wait(chain, 1)
     for reader in readers:
         reader.knows(PROPOSAL=proposal)
     for reader in readers[1:]:
         assert (await reader.types("veil registry vote $PROPOSAL for --keystore voter.key")).code == 0
-    assert "0 against, 6 for, 0 abstain" in await first.follow(PAGE, "Vote")
+    assert proposal in await first.follow(PAGE, "Decide", line="proposals")
+    assert "0 against, 6 for, 0 abstain" in await first.follow(PAGE, "Decide", line="registry vote")
     await _wait(chain)
-    first.knows(OPERATION=re.findall(r"operation: +(\w+)", await first.follow(PAGE, "After the vote", only=0))[0])
+    first.knows(OPERATION=re.findall(r"operation: +(\w+)", await first.follow(PAGE, "Decide", line="schedule"))[0])
     await _wait(chain)
-    await first.follow(PAGE, "After the vote", only=1)
+    await first.follow(PAGE, "Decide", line="execute")
     assert voters[1].address in (await first.types("veil registry role list")).out
 
 
 async def _coming(reader: Reader) -> str:
     """What the one thing does that is scheduled; the reader knows its name from then on."""
-    said = await reader.follow(PAGE, "See what is coming")
+    said = await reader.follow(PAGE, "4. Change roles", line="changes")
     ((name, does),) = re.findall(r"operation: +(\w+)\ndoes: +(.*)\n", said)
     reader.knows(OPERATION=name)
     return str(does)

@@ -41,8 +41,8 @@ class ClusterOperator:
 
     # by the page
 
-    def follow(self, heading: str, *, only: int | None = None) -> str:
-        return asyncio.run(self._shell.follow(PAGE, heading, only=only, timeout_s=PAGE_DEADLINE_S))
+    def follow(self, heading: str, *, only: int | None = None, line: str = "") -> str:
+        return asyncio.run(self._shell.follow(PAGE, heading, only=only, line=line, timeout_s=PAGE_DEADLINE_S))
 
     def install(self) -> str:
         """Returns what the page's commands print."""

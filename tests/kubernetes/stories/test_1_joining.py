@@ -21,7 +21,7 @@ def test_others_see_one_node_without_an_address(joined: ClusterOperator, tenant:
     assert sorted(one["metadata"]["name"] for one in tenant.list(NODES)) == sorted([*PLAIN, NAME])
     assert tenant.node(PLAIN[0])["addresses"]
     assert not tenant.node(NAME).get("addresses")
-    until("the node sees the others", lambda: {*PLAIN, NAME} <= set(joined.follow("4. Check", only=0).split()))
+    until("the node sees the others", lambda: {*PLAIN, NAME} <= set(joined.follow("4. Check", line="get nodes").split()))
 
 
 def test_the_node_has_no_right_outside_of_its_namespace(joined: ClusterOperator) -> None:
@@ -56,7 +56,7 @@ def test_a_stranger_is_refused_until_policies_are_enforced(joined: ClusterOperat
 
 
 def test_doctor_finds_nothing_wrong(member: ClusterOperator) -> None:
-    assert "0 failed" in member.follow("4. Check", only=1)
+    assert "0 failed" in member.follow("4. Check", line="doctor")
 
 
 def test_the_backup_has_the_keys(joined: ClusterOperator) -> None:

@@ -275,6 +275,12 @@ async def test_explain_needs_no_node(veil: Veil, monkeypatch: pytest.MonkeyPatch
     out = (await veil("explain", "wl.spec.template.containers")).out
     assert "image <string> -required-" in out
     assert "VERSION:  kustomize.config.k8s.io/v1beta1" in (await veil("explain", "kustomization")).out
+    listed, alone = (
+        " ".join(ran.out.split()) for ran in (await veil("explain", "wl.spec"), await veil("explain", "wl.spec.replicas"))
+    )
+    assert "`veil explain wl.spec.replicas` says more." in listed
+    assert ["Scaling down removes" in text for text in (listed, alone)] == [False, True]
+    assert "did you mean replicas?" in (await veil("explain", "wl.spec.replcas")).err
     code, _, err = await veil("explain", "wl.spec.nope")
     assert (code, "it has: replicas" in err) == (1, True)
 

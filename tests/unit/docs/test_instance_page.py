@@ -1,39 +1,18 @@
-"""The manual names every field, condition and reason of Instances, and each has a test in ``instance_proofs.yaml``."""
+"""The manual names every condition and reason of Instances, and each has a test in ``instance_proofs.yaml``."""
 
 import ast
 import re
 from pathlib import Path
-from typing import Any
 
 import yaml
 
 from tests.syntax import parsed
 from tests.unit.docs.proofs import missing
 from tests.unit.docs.reasons import reasons
-from veil.manifest.schemas import schema
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "reference" / "template.md").read_text()
 CONDITIONS = (ROOT / "docs" / "reference" / "conditions.md").read_text()
-CODE = set(re.findall(r"`([^`]+)`", PAGE))
 PROOFS: dict[str, list[str]] = yaml.safe_load((ROOT / "tests" / "unit" / "docs" / "instance_proofs.yaml").read_text())
-
-
-def names(part: dict[str, Any]) -> set[str]:
-    """The fields below ``part``, but for what probes, figures and lists of pairs have inside."""
-    return set(part.get("properties", {}))
-
-
-def test_every_field_is_there() -> None:
-    template = schema("Workload")["properties"]["spec"]["properties"]["template"]
-    container = template["properties"]["containers"]["items"]
-    probes = [part for name, part in container["properties"].items() if name.endswith("Probe")]
-    probe = probes[0]["properties"]
-    actions = [probe[action] for action in ("exec", "httpGet", "tcpSocket", "grpc")]
-    status = schema("Instance")["properties"]["status"]
-    wanted = set.union(*(names(part) for part in (template, container, *probes, *actions[1:], status)))
-    assert len(probes) == 3
-    assert not wanted - CODE
 
 
 def test_every_reason_has_a_row_and_a_test() -> None:

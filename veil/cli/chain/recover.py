@@ -26,6 +26,12 @@ def recover(file: Path, names: tuple[str, ...], directory: Path, keystore: str |
 
     The command makes FILE or adds your organisation's signature to it. Pass it on until more than half of the organisations have
     signed. If the chain has stopped, then run the command with the finished file on every machine.
+
+    A restarted chain first repeats its old blocks, at most 1,000 a second, so that later members get them. Name every silent
+    validator: one that lacks blocks cannot help with that.
+
+    The organisation stays a member. If its machine returns, it validates again with a new key; after a restart it needs the
+    file first.
     """
     import msgspec
 

@@ -44,6 +44,11 @@ def exec(
     """Run a command in a container, and exit with its exit code.
 
     For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
+
+    The Instance's node logs who asked, runs up to 16 commands for other nodes, and kills a command after 30 s without its
+    client.
+
+    A member that is a Kubernetes cluster cannot kill the command, and only closes its input.
     """
     if tty and not (stdin and sys.stdin.isatty()):
         click.echo("no terminal: -t needs -i, and a terminal as standard input", err=True)

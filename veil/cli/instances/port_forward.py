@@ -35,6 +35,9 @@ def port_forward(connection: NodeConnection, target: str, ports: tuple[str, ...]
     """Forward ports of this machine to an instance, until Ctrl-C.
 
     For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
+
+    On a member that is a Kubernetes cluster, a connection ends when the client has closed its side and the program has been
+    quiet for 5 s.
     """
     pairs = [_pair(one) for one in ports]
     where = connection.namespace(namespace)

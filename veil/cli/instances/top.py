@@ -34,7 +34,10 @@ CLEARED = "\x1b[H\x1b[J"
 def top(
     connection: NodeConnection, namespace: str, selector: str, all_namespaces: bool, sort_by: str, once: bool, output: str
 ) -> None:
-    """Show the CPU, memory and disk that instances use. On a terminal the table refreshes until Ctrl-C."""
+    """Show the CPU, memory and disk that instances use. On a terminal the table refreshes until Ctrl-C.
+
+    A member that is a Kubernetes cluster needs a metrics server (metrics.k8s.io), and shows no disk.
+    """
     where = "" if all_namespaces else connection.namespace(namespace)
     with connection.client() as client:
         while True:

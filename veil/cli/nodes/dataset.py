@@ -38,7 +38,11 @@ def dataset() -> None:
 @_json_option
 @directory_option
 def list_(name: str | None, output: str | None, directory: Path) -> None:
-    """Show the datasets of the node in --dir, or the dataset NAME: rules, approvals, and what the node has refused."""
+    """Show the datasets of the node in --dir, or the dataset NAME: rules, approvals, and what the node has refused.
+
+    A node has at most 6 datasets with 16 owners in all, and a template 4 datasets. A contact has 64 bytes, and each list of the
+    file 256 entries. The node lists the newest 64 refused programs of each dataset, and records 16,384 characters of a command.
+    """
     from veil.config import load_settings
     from veil.datasets.listing import listing_lines
     from veil.node.overview.datasets import site_listing
@@ -123,6 +127,10 @@ def record(name: str | None, output: str, directory: Path) -> None:
     """Print the record of all datasets of the node in --dir, or of NAME, the oldest event first.
 
     To hand it over, write it to a file: veil dataset record heart-2026 -o csv > heart-2026.csv
+
+    The record has each change of the rules, each approval and withdrawal, each start and end with owner, image and command, and
+    each session that you allow; for logs and ports, one a minute. It omits the contents of variables and files, but a command
+    has the value of each $(NAME) in it, also a Secret's.
     """
     from veil.datasets.record_forms import as_csv, as_text, entry_fields
 

@@ -19,6 +19,9 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
 
     Each bit halves the possible range. The bits are simulated for the worst party and an unchanged load, and the counts are up
     to a minute old. Run the command with the node's own kubeconfig or --dir.
+
+    Rounds from before the reserve count as without one. The counts restart with an empty journal, and leave out what an
+    organisation sees of others' rounds.
     """
     from veil.client.kinds import NODES
     from veil.errors import NotFound

@@ -46,6 +46,11 @@ def mark_down(
     """Sign that the node PEER is dead. Once enough operators have signed, it is marked down and rounds leave it out.
 
     Until then the command prints what the next operator should run. A marked node that is alive comes back by itself.
+
+    A node signs by itself when it has seen the other dead for a lease, and sees more than half of the unmarked members. The
+    marked node removes the mark once it sees more than half of the members again. Both cost gas, so an operator marks one node
+    twice in a row and then once an hour, and sends at most 10 marks an hour. A node returns 3 times in a row, and then 6 times
+    an hour.
     """
 
     async def act() -> dict[str, Any]:

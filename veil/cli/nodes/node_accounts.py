@@ -71,6 +71,9 @@ def set_operator(
     own key. Then restart the node with that key. Naming the present operator withdraws an offer.
 
     A multisig has no key and cannot be the operator: make it the payee.
+
+    The former account keeps its ether, its roles, its rights and its namespaces. An administrator has to vouch for the node's
+    labels again. Both accounts count as one organisation.
     """
     check_accept_with(accept_with)
     fields = asyncio.run(_hand_over(account, keystore, directory))

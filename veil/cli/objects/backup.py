@@ -40,6 +40,12 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
     """List the backups of a claim, also if its node is gone.
 
     A backup is of this claim, or of an earlier one with its name. It is nearly empty if an older one is ten times as large.
+
+    A snapshot counts as a backup, and gets the tag veil, once `restic check` has checked the repository and read data back.
+    Veil then forgets surplus backups and failed attempts.
+
+    Besides the number to keep, Veil spares your own snapshots, the last backups of up to three earlier claims with the same
+    name, and a backup with more than ten times the bytes of every later one. Remove these by hand with `restic forget ID`.
     """
     from veil.client import backups
 

@@ -26,6 +26,15 @@ def convert(file: Path | None) -> None:
 
     Warnings and comments name what Veil has no equivalent for. The command refuses a file if converting it would lose data or
     open a network. The manifests contain the files that the services mount, secrets included.
+
+    A service becomes a Deployment; a StatefulSet if it has a hostname; or a Job if others wait for
+    service_completed_successfully. Its healthcheck becomes a readiness probe, without start_period.
+
+    A volume, or a folder that a service writes to, becomes a claim of 1 GiB: copy existing data with `veil cp`. An image's
+    VOLUME gets no claim. Other local files, configs and secrets become ConfigMaps and Secrets.
+
+    Ports become a Service of type LoadBalancer, or for UDP a port of the service's node. Networks that separate services or are
+    internal become NetworkPolicies. container_name, aliases and links become Services. In all names, _ becomes -.
     """
     path = _found(file)
     manifests = converted(path)

@@ -4,7 +4,7 @@ from typing import Any
 
 import click
 
-from veil.errors import ConfigInvalid
+from veil.errors import ConfigInvalid, did_you_mean
 
 WIDTH = 100
 
@@ -28,7 +28,9 @@ def explain(path: str, recursive: bool) -> None:
         known = _properties(part)
         if field not in known:
             where = ".".join([word, *fields[:index]])
-            raise ConfigInvalid(f"{where} has no field {field!r}", hint=f"it has: {', '.join(known) or 'none'}")
+            raise ConfigInvalid(
+                f"{where} has no field {field!r}", hint=f"{did_you_mean(field, known)}it has: {', '.join(known) or 'none'}"
+            )
         part = known[field]
     click.echo(f"{click.style('KIND:', bold=True)}     {kind}")
     click.echo(f"{click.style('VERSION:', bold=True)}  {whole['properties']['apiVersion']['description']}")
@@ -37,26 +39,30 @@ def explain(path: str, recursive: bool) -> None:
     click.echo(f"\n{click.style('DESCRIPTION:', bold=True)}\n{_wrapped(part.get('description', ''), '  ')}")
     if known := _properties(part):
         click.echo(f"\n{click.style('FIELDS:', bold=True)}")
-        _print_fields(part, "  ", recursive)
+        _print_fields(part, path, "  ", recursive)
 
 
-def _print_fields(part: dict[str, Any], indent: str, recursive: bool) -> None:
+def _print_fields(part: dict[str, Any], path: str, indent: str, recursive: bool) -> None:
     required = set(_object(part).get("required", ()))
     for name, below in _properties(part).items():
         needed = click.style(" -required-", fg="yellow") if name in required else ""
         click.echo(f"{indent}{click.style(name, bold=True)} {_type(below)}{needed}")
         if not recursive:
-            click.echo(_wrapped(_details(below), indent + "  ") + "\n")
+            click.echo(_wrapped(_details(below, f"{path}.{name}"), indent + "  ") + "\n")
         else:
-            _print_fields(below, indent + "  ", recursive)
+            _print_fields(below, f"{path}.{name}", indent + "  ", recursive)
 
 
-def _details(part: dict[str, Any]) -> str:
-    texts = [part.get("description", "")]
+def _details(part: dict[str, Any], path: str) -> str:
+    """Returns a field's entry in its parent's list. A description's further paragraphs have corner cases, and are left out."""
+    summary, _, corner_cases = part.get("description", "").partition("\n\n")
+    texts = [summary]
     if "enum" in part:
         texts.append(f"One of {', '.join(map(str, part['enum']))}.")
     if part.get("default") not in (None, {}, ""):
         texts.append(f"Default: {str(part['default']).lower() if isinstance(part['default'], bool) else part['default']}.")
+    if corner_cases:
+        texts.append(f"`veil explain {path}` says more.")
     return " ".join(text for text in texts if text)
 
 
@@ -84,4 +90,4 @@ def _type(part: dict[str, Any]) -> str:
 
 
 def _wrapped(text: str, indent: str) -> str:
-    return click.formatting.wrap_text(text, WIDTH, indent, indent)
+    return click.formatting.wrap_text(text, WIDTH, indent, indent, preserve_paragraphs=True)

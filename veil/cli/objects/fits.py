@@ -52,6 +52,9 @@ def fits(
     The cluster looks for places as it does for real replicas, counts them and gives them back. Each workload is asked about
     alone. A question needs the right to write in the namespace, and counts against its hourly allowance. The exit code is 0 if
     all replicas fit, 4 if some or all do not, and 5 if the cluster did not decide.
+
+    The chain shows the question as a trial: a Workload fits-… with the replica count and the placement rules. Nodes that get an
+    offer see its resources. A home node removes a left-over trial after 15 minutes.
     """
     from veil.client.fits import ASKED_KINDS, NO_WORKLOAD, NO_WORKLOAD_HINT, failed, review
     from veil.errors import ConfigInvalid, VeilError

@@ -43,6 +43,23 @@ def restore(
 
     If the claim's node is down, the claim gets another one. Otherwise the node restarts the programs that use it, and keeps the
     present data aside for seven days. No program starts on the backup before it is whole and checked.
+
+    The command asks before it replaces data with a backup that is empty, is of an earlier claim, or has less than a tenth of an
+    older one's bytes. Without a terminal it refuses such a backup, unless you give --yes.
+
+    A restore writes a sparse file at its full size, which has to fit into the claim. It leaves out sockets, devices, and
+    extended attributes that need root's rights, such as file capabilities. It also leaves out setuid and setgid bits under
+    Veil's systemd unit, and owners if the node does not run as root. restic 0.14 gives no warning of those attributes, and
+    loses the bytes of a link's target that are not UTF-8: set that link again. restic 0.18 keeps them.
+
+    Claims of one pod leave a lost node together, each with its own newest backup. A StatefulSet's volume without the annotation
+    starts empty. Another claim without backups stops the restore: delete it, apply it again and `veil discard` it first.
+
+    A claim gets a node only through a workload. A restore fails if no node accepts one within 15 minutes, so do not scale it to
+    zero.
+
+    A restore can fail after the data was replaced, if the node stops answering at that moment. The earlier data is then in
+    claims/….before-… on that node, for seven days. Run the restore again to be sure.
     """
     from veil.client import backups
 

@@ -17,6 +17,9 @@ def undelete(connection: NodeConnection, claim: str, output: str, namespace: str
     """Take the data of a deleted PersistentVolumeClaim back.
 
     Its node holds the data for seven days. A new claim of that name that waits gets it; without one, the deleted claim returns.
+
+    A claim that `veil undelete` makes has no annotations: apply its manifest again, with Helm by --take-ownership. Once a
+    program has started on the new claim, `veil undelete` refuses.
     """
     from veil.client import claims
 

@@ -118,6 +118,12 @@ def ceremony(
 
     The epoch seals its marks: each node opens only its own part of a decision. The command refuses that while the node in --dir
     does not know that every member is new enough. docs/reference/compatibility.md says which release each kind of epoch needs.
+
+    Except for twins, the dealers wait for a new final block, about 15 minutes on Ethereum. If the chain makes no block for 30
+    s, as an idle anvil does, the command sends up to 100 empty transactions from the operator's account.
+
+    Try again if the error says "has twins, not --runs 16" although none of you gave --runs: your nodes have heard different
+    versions of some node.
     """
     if give_up:
         _give_up(directory, output)

@@ -22,6 +22,10 @@ def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) 
 
     With a channel, a change of a workload counts once a majority of its namespace's home nodes has signed it. One transaction
     every ten minutes covers all changes. A channel pays off on chains with slow, expensive blocks.
+
+    A transaction of a member that is cut off is lost if the channel changed the object twice meanwhile. A deleted object
+    returns if a late transaction or a reorg puts it on the chain: delete it again. If another program deletes a Namespace, its
+    objects in the channel return when it is created again.
     """
     fields = {"channel": asyncio.run(_deploy(keystore, directory))}
     if output == "json":

@@ -64,6 +64,9 @@ def open_(
 
     You get the bond back unless the arbiter rejects the dispute. The registry stores the digest of the evidence. The node in
     --dir keeps the file for the arbiter. If the dispute is open already, use `veil dispute add-evidence`.
+
+    For a whole append, accuse a node of its sender. Do that if the sender was not among the shard's first three coordinators,
+    or withholds the append's records.
     """
     from veil.errors import ConfigInvalid
 

@@ -77,6 +77,19 @@ def renewal(choice: str, founders: int | None, directory: Path) -> None:
 
     `on` also lets a node go on that shows RenewalStopped. `off` interrupts a ceremony, and leaves the consent to keys that are
     already made.
+
+    The epoch is activated when every member is prepared, and all nodes have had 20 s plus 1 s for each node to make their pads.
+    The activation waits up to an hour for workloads' demands. After that a workload without one keeps running, and its new
+    replicas wait for a home node.
+
+    If a dealer of runs is expelled midway, the others go on unless one of them is on record as a cheat, or as having stopped
+    after the pick. Telling who stopped can take them 30 minutes. New runs need two of the old dealers, so only two that collude
+    gain another chance. The seats retire a published epoch that loses a member before it is active. The first ceremony after a
+    join or a departure is never unusual.
+
+    One member's word can cause a ceremony, and so can an administrator. So a ceremony is unusual unless it is the first for
+    worn keys, a day or more after the last one. Keys are worn when the node itself or two organisations have counted half of
+    their decisions, and the policy's decisionsPerCandidate is at least its default.
     """
     from veil.errors import NotFound
     from veil.node.epochs.consent_files import ConsentFiles
@@ -180,7 +193,12 @@ async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path
 @keystore_option
 @directory_option
 def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) -> None:
-    """Switch to EPOCH, and retire all epochs before it. Containers keep running."""
+    """Switch to EPOCH, and retire all epochs before it. Containers keep running.
+
+    The command refuses while a workload's demand is missing, fewer members than the threshold have their shares, your node has
+    not accepted the epoch, or a node is too old for it. For a leaked key add --force: workloads without a demand keep running,
+    and their new replicas wait (DemandNotInEpoch).
+    """
 
     async def act() -> None:
         from veil.ceremony import epoch_admin

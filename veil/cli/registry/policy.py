@@ -154,6 +154,12 @@ def set_(output: str, keystore: Path | None, directory: Path, force: bool, **giv
 
     The active key epoch must have circuits for the profile, or nothing is placed: see `veil key show`. Update all nodes to this
     release before you set --finality, --min-candidates, --replicas-per-hour, --channel or --terms.
+
+    These wait for the notice: a lower --min-candidates, --least-version or --notice-s; a higher or no --replicas-per-hour or
+    `veil policy limit`; the profile precise, whose decisions tell more scores apart; and a higher --decisions-per-candidate, or
+    its default, which is no limit in an epoch with pads. So do a signer of images that is added to others, the removal of the
+    last one, and the role ASK_FREELY, whose notice begins after the timelock's delay. Nothing waits before the first key epoch,
+    or in a cluster of `veil dev`.
     """
     changes = {name: value for name, value in given.items() if value is not None}
     if any(changes.get("least_version", ())) and not force:

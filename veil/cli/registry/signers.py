@@ -46,6 +46,18 @@ def trust_signer(
 
     A signer is a --key, or an identity: --issuer, --subject and --trusted-root. Every node needs the program cosign. Running
     containers go on, and are checked at their next start. The node in --dir keeps a trusted root for the other nodes.
+
+    Before each start the node verifies the digest that runs, or an index that lists it. It reads the .sig tag of cosign 2 and
+    the bundles of cosign 3, with the logins and address rules of a pull. An attestation is no signature. The node remembers
+    each image and signer in verified-images/ of its directory, so a restart needs no registry.
+
+    An identity's signature needs an entry of the root's log, or a time stamp if the root lists no log; and a proof of
+    certificate transparency if it lists such a log.
+
+    A key's signature needs no entry in a transparency log, and must have no certificate attached. Subjects have no wildcards.
+
+    A policy has at most 16 signers, within its 4,096 bytes. A signature and a trusted root have at most 256 KiB. A node reads
+    16 signatures of a digest in each way of storing, among the first 64 bundles, for 120 s. It remembers 4,096 images.
     """
     signer = _signer(name, {option: str(value) for option, value in given.items() if value is not None}, remove, every)
     _print(asyncio.run(_trust(name, signer, every, keystore, directory)), output)

@@ -62,6 +62,16 @@ def can_i(
     """Ask whether you may do something. The exit code is 1 for no.
 
     RESOURCE is KIND, KIND/NAME, PLURAL.GROUP or a path such as /metrics.
+
+    Your organisation's other nodes fetch a changed binding at once, and compare every 30 seconds; less often among more than 17
+    nodes. After a start, a node answers users with 503 until it has caught up, or has had no answer for 30 seconds.
+
+    If two nodes change one role or binding, a deletion wins, and otherwise the later change. Nodes remember the last 4,096
+    deleted names of each namespace. Roles and bindings end with their namespace, and a node brings none to another
+    organisation.
+
+    A role or binding without the annotation veil.dev/in-effect was stored while roles had no effect. It counts only after you
+    delete it and create it again.
     """
     if (verb or subresource) if lists else not resource:
         raise click.UsageError("Give a verb and a resource, or --list.")

@@ -35,6 +35,9 @@ def create(
     """Create a token, and print it once. You can give it only permissions that you have.
 
     The node adds random digits to NAME. For example: `veil token create ci --role edit -n shop -o kubeconfig`.
+
+    You need the permission to bind the role, as admin has in its namespace. A token cannot create tokens. A token is valid only
+    at the node that made it, for at most ten years. Each user can have 256 there.
     """
     from veil.client import kubeconfig
 
@@ -78,7 +81,11 @@ def list_tokens(connection: NodeConnection, output: str | None) -> None:
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print what was revoked")
 @click.pass_obj
 def revoke(connection: NodeConnection, name: str, output: str | None) -> None:
-    """Revoke a token or a session. Its watches, logs and shells end too."""
+    """Revoke a token or a session. Its watches, logs and shells end too.
+
+    You can list and revoke your own tokens and sessions, and the tokens of namespaces whose RoleBindings you may delete. With
+    the permission to delete ClusterRoleBindings, you can end anyone's session.
+    """
     if name.startswith((PROGRAM_PREFIX, SESSION_PREFIX)) and len(name.rpartition("-")[2]) > 32:  # the access log would get it
         raise ConfigInvalid("that is a token, and not its name", hint="`veil token list` shows the names")
     revoked = _send(connection, Call(method="DELETE", path=f"{TOKENS}/{quote(name, safe='')}"))

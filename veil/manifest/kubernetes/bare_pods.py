@@ -21,6 +21,25 @@ KIND = "Pod"
 
 _DIGEST_CHARS = 10
 
+_STATUS = """What its only replica does.
+
+podIP and each container's own state follow the phase by a moment. Only home nodes have them, and not for a member that is a
+Kubernetes cluster. Without them all containers show the Pod's state, and times that enclose their run. The runtime docker
+reports no podIP. A termination message comes only from /dev/termination-log, and never from a Pod with a dataset. There is no
+hostIP, imageID or qosClass, and no label pod-template-hash.
+
+A Job's pods show controller-uid to clients. Services, NetworkPolicies and fieldRef do not see it: use job-name.
+
+A request for the log of a Pod without a node fails with 400, where Kubernetes sends an empty log.
+
+Of the kinds with pods, only a single Pod can have dots in its name. Its Workload, its events and its own programs then have a
+name with dashes and a digest.
+
+Only a single Pod can be labelled. It runs again if you change or remove a label that it reads by fieldRef, or any label of one
+that has a podAntiAffinity or topologySpreadConstraints.
+
+A deleted single Pod without finalizers is gone at once. veil get instances lists it until its containers have stopped."""
+
 OWNER = PodOwner(VERSION, KIND, ignored={}, kept=(), unspread="Veil keeps only the pods of one workload apart: use a Deployment")
 
 
@@ -150,7 +169,7 @@ def schema() -> Schema:
     """Returns the schema of such a Pod, made of the Workload's, for clients that ask which fields there are."""
     whole = OWNER.schema({})
     spec = template_schema(schemas.schema("Workload"))["properties"]["spec"]
-    status = described("What its only replica does.", {})
+    status = described(_STATUS, {})
     return {
         **whole,
         "description": "A Workload of one replica.",

@@ -20,6 +20,16 @@ POOL = "taskPool"
 SLOTS_MAX = 100
 IDLE_MAX_S = 86400
 
+_SPEC = """Which tasks the pool runs, and in what room.
+
+You can change only a task's metadata, and a Job's suspend, parallelism and ttlSecondsAfterFinished. Each slot's node resolves
+image tags: name a digest so that all tasks run one build.
+
+A task owns no object, and an owner that you add later does not delete it. A workload that another node creates under a task's
+name replaces the task.
+
+NetworkPolicies select a task by its own labels. If the namespace has any, a task has no connections for its first seconds."""
+
 _NO_IMAGE = "veil.dev/slot"
 _OF_TEMPLATE = ("volumes", "runtimeClassName")
 
@@ -156,7 +166,7 @@ def schema() -> schemas.Schema:
     }
     properties = whole["properties"] | {
         "kind": {"type": "string", "description": KIND},
-        "spec": {"type": "object", "description": "Which tasks the pool runs, and in what room.", "properties": fields},
+        "spec": {"type": "object", "description": _SPEC, "properties": fields},
         "status": {"type": "object", "description": "How many slots it has, and how many of them are ready."},
     }
     return whole | {"description": "Reserved room in which Pods and Jobs run without a placement.", "properties": properties}
