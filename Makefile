@@ -24,13 +24,13 @@ setup: .setup/debian .setup/venv .setup/npm ## install what is missing (Debian p
 demo: setup ## a 3-node cluster on this machine, a workload placed under encryption, and what happened
 	@PATH="$(CURDIR)/$(BIN):$$PATH" packaging/demo --dir "$(DEV_DIR)" --runtime "$(RUNTIME)"
 
-test: setup ## lint, types, the unit tests, and one real path through everything (five minutes at most)
+test: setup ## lint, types, the unit tests, and one real path through everything (about five minutes)
 	@$(SUITE) quick
 
 test-rest: setup ## what CI adds to that: long simulations, each part against the real thing, clusters, upgrades
 	@$(SUITE) rest
 
-test-all: setup ## every test but the slow proofs below (an hour at most; root, Go and micromamba)
+test-all: setup ## every test but the slow proofs below (about an hour; root, Go and micromamba)
 	@$(SUITE) quick rest conformance
 
 lint: setup ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations

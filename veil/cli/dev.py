@@ -97,7 +97,7 @@ def start(node: str, output: str, directory: Path) -> None:
     With NODE, start only that node and what it needs.
 
     A stop forgets exit codes: a finished replica runs once more under restartPolicy: OnFailure, and shows ContainerLost under
-    Never. `veil dev start` also works after a crash or a power cut, which can cost the chain its last six seconds.
+    Never. A crash or a power cut can cost the chain its last six seconds.
     """
     from veil.dev.layout import Layout
     from veil.dev.start import start as start_cluster

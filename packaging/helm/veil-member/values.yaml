@@ -31,9 +31,10 @@ operator:
 # at a time.
 #
 # A LimitRange's default also limits the CPU of the chart's own pods. Its min may be up to 100m and 128 MiB, which the trial of
-# NetworkPolicies requests; raise the resources below to it. The node does not offer a rest of the quota below that min. Its max
+# NetworkPolicies requests; raise each `resources` to it. The node does not offer a rest of the quota below that min. Its max
 # has to admit the chart's pods, 250m for the gate, and a placeholder: at most a quarter of the quota, 2 cores and 8 GiB.
-# A quota on limits.cpu or limits.memory bounds the offer. Add a default, or it refuses containers without such a limit, also the
+# A quota on limits.cpu or limits.memory bounds the offer. Add a LimitRange with a default,
+# or that quota refuses containers without such a limit, also the
 # chart's. A pod with a gate counts at least 250m and 128 MiB.
 quota:
   cpu: 4

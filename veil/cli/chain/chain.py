@@ -27,7 +27,7 @@ def chain() -> None:
 
 @chain.command(short_help="install geth and CometBFT")
 def install() -> None:
-    """Build the pinned geth and CometBFT beside Veil, from sources whose checksums are verified. Needs Go.
+    """Build the pinned geth and CometBFT beside Veil, from sources whose checksums are verified.
 
     The command needs Go 1.25 and a Go module proxy, and downloads no binaries. It builds unmodified sources, whose Go checksums
     (h1:) are pinned in Veil. For a machine without Go, copy both programs into a folder and name it in VEIL_CHAIN_PROGRAMS, in

@@ -30,8 +30,8 @@ def recover(file: Path, names: tuple[str, ...], directory: Path, keystore: str |
     A restarted chain first repeats its old blocks, at most 1,000 a second, so that later members get them. Name every silent
     validator: one that lacks blocks cannot help with that.
 
-    The organisation stays a member. If its machine returns, it validates again with a new key; after a restart it needs the
-    file first.
+    A removed validator's organisation stays a member. If its machine returns, it validates again with a new key; after a
+    restart it needs the file first.
     """
     import msgspec
 

@@ -62,7 +62,8 @@ def logs(
     --since use the time of arrival, to half a second. The node keeps five files of 10 MiB for this run and five for --previous,
     until the Instance is removed. Of a flood it keeps the last 20 MiB each half second.
 
-    On a member that is a Kubernetes cluster, both are one stream, and a log ends with its pod, so a move loses it.
+    On a member that is a Kubernetes cluster, standard output and standard error are one stream, and a log ends with its pod, so
+    a move loses it.
     """
     from veil.errors import ConfigInvalid
 

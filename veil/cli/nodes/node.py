@@ -106,7 +106,7 @@ async def _run(settings: object) -> None:
 def stop_containers(directory: Path, grace_max: str) -> None:
     """Stop the containers of the node in --dir, with their preStop hooks and grace periods. Stop the node first.
 
-    The unit veil-containers runs this when the machine shuts down. The node starts the containers again, and counts no failure.
+    The unit veil-containers runs this when the machine shuts down.
 
     After the boot the node starts the interrupted containers again, which counts neither as a restart nor as a Job's failure. A
     pod with restartPolicy: Never and no retry left has failed. Replicas without data have moved if the node was silent for 30

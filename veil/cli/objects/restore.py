@@ -53,7 +53,8 @@ def restore(
     loses the bytes of a link's target that are not UTF-8: set that link again. restic 0.18 keeps them.
 
     Claims of one pod leave a lost node together, each with its own newest backup. A StatefulSet's volume without the annotation
-    starts empty. Another claim without backups stops the restore: delete it, apply it again and `veil discard` it first.
+    veil.dev/backup starts empty. Another claim without backups stops the restore: delete it, apply it again and `veil discard`
+    it first.
 
     A claim gets a node only through a workload. A restore fails if no node accepts one within 15 minutes, so do not scale it to
     zero.

@@ -37,19 +37,19 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
     Name a placement from `veil get placements`, or an instance. A member of the round's committee also repeats the evaluation, as
     long as it keeps the transcript. The exit code is 0 if everything agrees, 2 if evidence is missing, and 3 if a node lied.
 
-    The checks log, leaves and leaf confirm that the shard's coordinator wrote the record, and that the chain has what the node
-    shows. With --contract, the contract verifies the record too.
+    The checks `log`, `leaves` and `leaf` confirm that the shard's coordinator wrote the record, and that the chain has what the
+    node shows. With --contract, the contract verifies the record too.
 
-    The checks opening, inputs and left out confirm that an authorised node opened the round, and that the candidates' inputs
-    and the reasons to exclude nodes are authentic. One story, named and demand confirm that the coordinator showed this member
-    the same round, about this workload's demand.
+    The checks `opening`, `inputs` and `left out` confirm that an authorised node opened the round, and that the candidates'
+    inputs and the reasons to exclude nodes are authentic. The checks `one story`, `named` and `demand` confirm that the
+    coordinator showed this member the same round, about this workload's demand.
 
-    The checks partials and decision confirm that enough members decrypted the decision, and that it marks the winner. On a
-    committee member, telemetry and evaluation confirm that candidates sent what they had committed to, and that the signed
+    The checks `partials` and `decision` confirm that enough members decrypted the decision, and that it marks the winner. On a
+    committee member, `telemetry` and `evaluation` confirm that candidates sent what they had committed to, and that the signed
     result follows from it.
 
-    Without a round, takeover confirms that the replica took over a place that its node had, and that was left to it. Audit the
-    append that it names, too.
+    Without a round, `takeover` confirms that the replica took over a place that its node had, and that was left to it. Audit
+    the append that it names, too.
     """
     from dataclasses import replace
 

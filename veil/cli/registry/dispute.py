@@ -59,8 +59,7 @@ def open_(
 ) -> None:
     """Accuse a node over a placement, an append to the placement log, or a note.
 
-    PLACEMENT is SHARD-SEQUENCE-INDEX, as `veil get placements` shows it. SHARD-SEQUENCE disputes a whole append whose sender was
-    not among the first ranks.
+    PLACEMENT is SHARD-SEQUENCE-INDEX, as `veil get placements` shows it. SHARD-SEQUENCE disputes a whole append.
 
     You get the bond back unless the arbiter rejects the dispute. The registry stores the digest of the evidence. The node in
     --dir keeps the file for the arbiter. If the dispute is open already, use `veil dispute add-evidence`.

@@ -82,14 +82,14 @@ def renewal(choice: str, founders: int | None, directory: Path) -> None:
     The activation waits up to an hour for workloads' demands. After that a workload without one keeps running, and its new
     replicas wait for a home node.
 
-    If a dealer of runs is expelled midway, the others go on unless one of them is on record as a cheat, or as having stopped
-    after the pick. Telling who stopped can take them 30 minutes. New runs need two of the old dealers, so only two that collude
-    gain another chance. The seats retire a published epoch that loses a member before it is active. The first ceremony after a
-    join or a departure is never unusual.
+    In a founded cluster, if a dealer of runs is expelled midway, the others go on unless one of them is on record as a cheat,
+    or as having stopped after the pick. Telling who stopped can take them 30 minutes. New runs need two of the old dealers, so
+    only two that collude gain another chance. The seats retire a published epoch that loses a member before it is active.
 
     One member's word can cause a ceremony, and so can an administrator. So a ceremony is unusual unless it is the first for
     worn keys, a day or more after the last one. Keys are worn when the node itself or two organisations have counted half of
-    their decisions, and the policy's decisionsPerCandidate is at least its default.
+    their decisions, and the policy's decisionsPerCandidate is at least its default. In a founded cluster, the first ceremony
+    after a join or a departure is never unusual.
     """
     from veil.errors import NotFound
     from veil.node.epochs.consent_files import ConsentFiles

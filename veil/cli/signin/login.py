@@ -32,8 +32,8 @@ def login(
     URL is the address of the node's API; without it, you sign in again at the kubeconfig's node. The command adds a context to
     your kubeconfig, which kubectl and Helm can use too. The node renews the session by itself.
 
-    A session without a refresh token ends after eight hours. The node refuses all sessions after you change its issuer or
-    client. A node holds 2,048 sessions, and 16 for each person. A 17th ends that person's next to expire.
+    A session without a refresh token ends after eight hours. The node refuses all sessions after its operator changes its
+    issuer or client. A node holds 2,048 sessions, and 16 for each person. A 17th ends that person's next to expire.
 
     Without a fingerprint the command trusts the authority in your kubeconfig, or else those of your machine, or else asks you
     to compare.

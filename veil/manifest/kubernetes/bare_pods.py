@@ -25,8 +25,8 @@ _STATUS = """What its only replica does.
 
 podIP and each container's own state follow the phase by a moment. Only home nodes have them, and not for a member that is a
 Kubernetes cluster. Without them all containers show the Pod's state, and times that enclose their run. The runtime docker
-reports no podIP. A termination message comes only from /dev/termination-log, and never from a Pod with a dataset. There is no
-hostIP, imageID or qosClass, and no label pod-template-hash.
+reports no podIP. A termination message comes only from /dev/termination-log unless the Pod has once, and never from a Pod with
+a dataset. There is no hostIP, imageID or qosClass, and no label pod-template-hash.
 
 A Job's pods show controller-uid to clients. Services, NetworkPolicies and fieldRef do not see it: use job-name.
 
