@@ -11,7 +11,7 @@ from tests.organisations.founders import Founders
 from tests.organisations.operator import Operator
 from veil.types import Obj
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = pytest.mark.timeout(3 * 3600)
 
 CEREMONY_S = 5400.0
 
