@@ -69,15 +69,21 @@ def down(directory: Path) -> None:
     take_down(Layout(directory.expanduser().resolve()), Steps())
 
 
-@dev.command(short_help="stop the cluster and keep its files")
+@dev.command(short_help="stop the cluster, or one node, and keep its files")
+@click.argument("node", default="")
 @_directory
-def stop(directory: Path) -> None:
-    """Stop nodes, containers and the chain, and keep all files. `veil dev start` brings the cluster back."""
+def stop(node: str, directory: Path) -> None:
+    """Stop nodes, containers and the chain, and keep all files. `veil dev start` brings the cluster back.
+
+    With NODE, stop only that node and its containers. The kubeconfig leads to the first node.
+    """
     from veil.dev.layout import Layout
     from veil.dev.steps import Steps
     from veil.dev.stop import stop as stop_cluster
+    from veil.dev.stop import stop_node
 
-    asyncio.run(stop_cluster(Layout(directory.expanduser().resolve()), Steps()))
+    layout = Layout(directory.expanduser().resolve())
+    asyncio.run(stop_node(layout, Steps(), node) if node else stop_cluster(layout, Steps()))
 
 
 @dev.command(short_help="start a stopped cluster, or one node")

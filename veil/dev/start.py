@@ -24,7 +24,7 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
     layout.existing()
     with layout.locked():
         record = layout.existing()
-        nodes = _chosen(layout, record, name)
+        nodes = chosen_nodes(layout, record, name)
         if not await _start(layout, record, nodes, steps):
             steps.note(f"{name or f'the cluster in {layout.root}'} runs already")
     lonely = sum(runs(record, node.name) for node in record.nodes) == 1
@@ -47,7 +47,8 @@ async def _start(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord],
     return chain or containerds or bool(resting)
 
 
-def _chosen(layout: Layout, record: ClusterRecord, name: str) -> list[NodeRecord]:
+def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeRecord]:
+    """Returns the node ``name``, or all if that is empty. Raises NotFound, ConfigInvalid."""
     if not record.nodes or not layout.kubeconfig.exists():
         raise ConfigInvalid(
             f"the cluster in {layout.root} was never completed: its `veil dev up` failed or was interrupted",

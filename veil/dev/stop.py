@@ -11,6 +11,7 @@ from veil.dev.containers import end_containers, has_containers
 from veil.dev.layout import ClusterRecord, Layout
 from veil.dev.processes import is_alive
 from veil.dev.processes import stop as stop_processes
+from veil.dev.start import chosen_nodes
 from veil.dev.steps import Steps
 
 
@@ -29,6 +30,18 @@ async def stop(layout: Layout, steps: Steps) -> None:
         with steps.step("chain stopped, its state written"):
             await DevChain(layout.chain).stop()
         steps.note("`veil dev start` brings the cluster back")
+
+
+async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
+    """Ends one node and its containers, as a shutdown of its machine would. Raises NotFound, ConfigInvalid."""
+    layout.existing()
+    with layout.locked():
+        record = layout.existing()
+        (node,) = chosen_nodes(layout, record, name)
+        with steps.step(f"{name} and its containers stopped"):
+            await asyncio.to_thread(stop_processes, [one for one in record.processes if one.role == f"{name}/node"])
+            await end_containers(layout, record.runtime, node)
+        steps.note(f"`veil dev start {name}` brings it back")
 
 
 async def _anything_runs(layout: Layout, record: ClusterRecord) -> bool:

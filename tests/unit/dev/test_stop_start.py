@@ -105,6 +105,17 @@ def test_stop_ends_what_runs_and_keeps_the_files(layout: Layout, started: list[P
     assert "veil dev start" in capsys.readouterr().err
 
 
+def test_one_node_stops_alone(layout: Layout, started: list[ProcessRecord]) -> None:
+    record = layout.existing()
+    for name in ("node-1", "node-10"):
+        started.append(spawn(f"{name}/node", ["sleep", "60"], log=layout.root / "log"))
+        record.put(started[-1])
+    layout.save(record)
+    assert run(["dev", "stop", "node-7", "--dir", str(layout.root)]) == 1
+    assert run(["dev", "stop", "node-1", "--dir", str(layout.root)]) == 0
+    assert [is_alive(one) for one in started] == [False, True]
+
+
 def test_a_cluster_that_never_came_up_is_not_started(layout: Layout, capsys: Said) -> None:
     layout.kubeconfig.unlink()
     assert run(["dev", "start", "--dir", str(layout.root)]) == 1
