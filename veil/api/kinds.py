@@ -252,7 +252,7 @@ SERVICE = Kind(
     resource=names.SERVICES,
     stored="Service",
     anchored=True,
-    columns=(Column("Ports", "count:spec.ports", "integer", description="how many ports it has"), _AGE),
+    columns=(Column("Ports", "ports:spec.ports"), _AGE),
 )
 CORE_SERVICE = Kind(
     resource=names.CORE_SERVICES,

@@ -1,0 +1,1 @@
+"""Implements the command `veil`. ``SECTIONS`` in :mod:`veil.cli.main` lists its commands."""

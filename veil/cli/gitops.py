@@ -43,7 +43,7 @@ def get(connection: NodeConnection, names: tuple[str, ...], output: str | None, 
     elif not sources:
         click.echo(f"no gitsources in namespace {where}", err=True)
     else:
-        header = ["NAME", "REF", "READY", "REASON", "ATTEMPTED", "APPLIED", "OBJECTS", "IN SYNC", "MESSAGE"]
+        header = ["NAME", "REF", "READY", "REASON", "ATTEMPTED", "APPLIED", "OBJECTS", "LAST SYNC", "MESSAGE"]
         click.echo("\n".join(columns(header, [_row(source) for source in sources])))
 
 

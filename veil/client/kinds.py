@@ -26,6 +26,11 @@ class Resource:
     short_names: tuple[str, ...] = ()
 
     @property
+    def is_workload(self) -> bool:
+        """True if each of its objects is a Workload of the same name."""
+        return self.kind in ("Workload", "Deployment", "StatefulSet", "DaemonSet", "Job", "TaskPool")
+
+    @property
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
 

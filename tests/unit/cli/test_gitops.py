@@ -147,7 +147,7 @@ async def test_why_explains_what_keeps_a_source_back(veil: Veil, served: FakeNod
     assert "has no report on it yet" in (await veil("why", "gs/shop")).out
     say(served, "False", "PruneNeedsConfirmation", "commit 4f4f would remove 2 objects")
     out = (await veil("why", "gitsource/shop")).out
-    assert "GitSource shop (namespace default), Ready:" in out
+    assert "GitSource shop (namespace default), condition Ready:" in out
     assert "why     confirmation (PruneNeedsConfirmation)" in out
     assert "said    commit 4f4f would remove 2 objects" in out
 

@@ -69,7 +69,7 @@ async def test_why_explains_an_ingress_and_names_its_kinds(veil: Veil, served: F
     status = {"conditions": [{"type": "Ready", "status": "False", "reason": "HostTaken"}]}
     served.store.put({"kind": "Ingress", "metadata": {"name": "shop", "namespace": "default"}, "spec": {}, "status": status})
     out = (await veil("why", "ingress/shop")).out
-    assert "Ingress shop (namespace default), Ready:" in out
+    assert "Ingress shop (namespace default), condition Ready:" in out
     assert "(HostTaken)" in out
     assert "service/NAME, ingress/NAME or gitsource/NAME" in (await veil("why", "secret/x")).err
 

@@ -323,6 +323,12 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
     assert served.writer.cordoned == [("node-1", True)]
 
 
+@pytest.mark.parametrize("verb", ["logs", "rollout history", "rollout restart", "scale --replicas 2"])
+async def test_a_deployment_is_its_workload(served: FakeNode, veil: Veil, verb: str) -> None:
+    served.store.put(a_workload())
+    assert await veil(*verb.split(), "deployment/hello") == await veil(*verb.split(), "workload/hello")
+
+
 async def test_drain_names_what_stays(served: FakeNode, veil: Veil) -> None:
     served.store.put(a_node())
     served.drainer.staying = ["shop/db-1-0"]

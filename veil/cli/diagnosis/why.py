@@ -79,6 +79,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
+        diagnoses.sort(key=lambda one: one.cause in (Cause.WELL, Cause.IN_PROGRESS))  # what needs the user comes first
         click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
 
 
@@ -112,8 +113,9 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         return [of_ingress(client.get(INGRESSES, name, where))]
     if resource.kind == CLAIMS.kind and name:
         claim = client.get(CLAIMS, name, where)
-        return [_diagnosis(CLAIMS.kind, claim, "Bound", condition_of(claim))]
-    if resource.kind in ("Deployment", "StatefulSet", "DaemonSet", "Job", "TaskPool"):
+        states = {"Bound": condition_of(claim), "BackedUp": find_condition(claim, "BackedUp")}
+        return [_diagnosis(CLAIMS.kind, claim, kind, entry) for kind, entry in states.items() if entry]
+    if resource.is_workload:
         resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
@@ -457,7 +459,7 @@ def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:
         shown = ", ".join(diagnosis.subjects[:NAMED_MAX])
         more = f" and {len(diagnosis.subjects) - NAMED_MAX} more" if len(diagnosis.subjects) > NAMED_MAX else ""
         place = "" if diagnosis.kind == "Node" else f" (namespace {where})"
-        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f"{place}, {diagnosis.condition}:"
+        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f"{place}, condition {diagnosis.condition}:"
     code = f" ({diagnosis.reason})" if diagnosis.reason else ""
     yield f"  why     {words.cause}{code}"
     yield f"          {words.meaning}"

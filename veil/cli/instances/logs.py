@@ -104,6 +104,8 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
 
     kind, slash, name = target.rpartition("/")
     resource = find(kind) if slash else INSTANCES
+    if resource.is_workload:
+        resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS):
         raise ConfigInvalid(f"{resource.plural} have no logs", hint="`veil logs INSTANCE` or `veil logs workload/NAME`")
     if resource != WORKLOADS and client.find(INSTANCES, name, where):

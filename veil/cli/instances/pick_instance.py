@@ -18,7 +18,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
     from veil.types import LABEL_WORKLOAD
 
     resource, name = names_of((target,))[0] if "/" in target else (None, target)
-    if resource and resource.kind not in ("Instance", "Pod", "Workload", "Deployment", "StatefulSet", "DaemonSet", "Job"):
+    if resource and resource.kind not in ("Instance", "Pod") and not resource.is_workload:
         raise ConfigInvalid(f"{target} runs nothing", hint="name an instance or a workload")
     with connection.client() as client:
         if resource and resource.kind in ("Instance", "Pod"):

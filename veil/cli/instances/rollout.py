@@ -139,8 +139,10 @@ def _workloads(words: tuple[str, ...]) -> list[str]:
     from veil.errors import ConfigInvalid
 
     found = names_of(words)
-    if any(resource.kind != "Workload" or not name for resource, name in found):
-        raise ConfigInvalid(f"{' '.join(words)} names no workload", hint="for example `veil rollout status workload/hello`")
+    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet", "DaemonSet") or not name for resource, name in found):
+        raise ConfigInvalid(
+            f"{' '.join(words)} names no workload with rollouts", hint="for example `veil rollout status workload/hello`"
+        )
     return [name for _, name in found]
 
 

@@ -63,7 +63,8 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
 
 
 def _size(copy: "Obj") -> str:
-    return f"{copy['sizeBytes'] / 2**20:.1f} MiB"
+    size_bytes = copy["sizeBytes"]
+    return f"{size_bytes:,} B" if size_bytes < 2**20 else f"{size_bytes / 2**20:.1f} MiB"
 
 
 def _data(copy: "Obj") -> str:

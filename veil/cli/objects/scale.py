@@ -25,8 +25,10 @@ def scale(connection: NodeConnection, words: tuple[str, ...], replicas: int, nam
     from veil.errors import ConfigInvalid
 
     found = names_of(words)
-    if any(resource.kind != "Workload" or not name for resource, name in found):
-        raise ConfigInvalid(f"{' '.join(words)} names no workload", hint="for example `veil scale workload/hello --replicas 3`")
+    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet") or not name for resource, name in found):
+        raise ConfigInvalid(
+            f"{' '.join(words)} names no workload that you can scale", hint="for example `veil scale workload/hello --replicas 3`"
+        )
     with connection.client() as client:
         for _, name in found:
             client.patch(WORKLOADS, name, {"spec": {"replicas": replicas}}, connection.namespace(namespace))

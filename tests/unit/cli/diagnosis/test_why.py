@@ -195,9 +195,23 @@ async def test_why_a_service_leads_nowhere(served: FakeNode, veil: Veil) -> None
     served.store.put({"kind": "Service", "metadata": metadata, "spec": {}, "status": {"conditions": conditions}})
     code, out, _ = await veil("why", "svc/front")
     assert code == 0
-    assert "Service front (namespace default), Reachable:" in out
+    assert "Service front (namespace default), condition Reachable:" in out
     assert "service (PortNotListed)" in out
     assert "PortsOpen" not in out
+
+
+async def test_why_a_claim_speaks_of_its_backups(served: FakeNode, veil: Veil) -> None:
+    annotations = {"veil.dev/backup": "daily"}
+    metadata = {"name": "files", "namespace": "default", "annotations": annotations}
+    served.store.put({"kind": "PersistentVolumeClaim", "metadata": metadata, "spec": {}})
+    out = (await veil("why", "pvc/files")).out
+    assert re.findall(r"condition (\w+):", out) == ["Bound", "BackedUp"]
+
+
+async def test_what_needs_the_user_comes_first(served: FakeNode, veil: Veil) -> None:
+    served.store.put(a_workload() | {"status": {"conditions": [condition("Placed", "Placing")]}})
+    served.store.put(waiting("hello-1-0", "NoNodeFits", ""))
+    assert re.findall(r"why .*\((\w+)\)", (await veil("why", "hello")).out) == ["NoNodeFits", "Placing"]
 
 
 @pytest.mark.parametrize("kind", ["pod", "statefulset"])
@@ -350,7 +364,7 @@ async def test_why_says_how_far_the_renewal_of_the_keys_is(veil: Veil, served: F
     assert "reports nothing about a renewal" in (await veil("why", "keys")).err
     served.store.put(a_node("n1") | {"status": {"conditions": [condition("KeysRenewed", "RenewalWaits", message="n2 is away")]}})
     out = (await veil("why", "keys")).out
-    assert all(text in out for text in ("Node n1, KeysRenewed:", "n2 is away", EXPLANATIONS["RenewalWaits"].todo))
+    assert all(text in out for text in ("Node n1, condition KeysRenewed:", "n2 is away", EXPLANATIONS["RenewalWaits"].todo))
     served.store.put(waiting("keys-1-0", "BudgetExhausted"))
     workload = a_workload()
     served.store.put({**workload, "metadata": {**workload["metadata"], "name": "keys", "generation": 1}})
