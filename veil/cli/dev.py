@@ -69,7 +69,7 @@ def down(directory: Path) -> None:
     take_down(Layout(directory.expanduser().resolve()), Steps())
 
 
-@dev.command(short_help="stop the cluster, or one node, and keep its files")
+@dev.command(short_help="stop the cluster or a node, keeping its files")
 @click.argument("node", default="")
 @_directory
 def stop(node: str, directory: Path) -> None:

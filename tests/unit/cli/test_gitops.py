@@ -60,7 +60,7 @@ async def test_get_says_how_each_source_is(veil: Veil, served: FakeNode, shop: P
     inventory = [{"kind": "Workload", "namespace": "default", "name": "web"}]
     say(served, "False", "ManifestInvalid", "a.yaml:3: kind is missing", lastAppliedCommit="00" * 20, inventory=inventory)
     header, row = (await veil("gitops", "get")).out.splitlines()
-    assert header.split() == ["NAME", "REF", "READY", "REASON", "ATTEMPTED", "APPLIED", "OBJECTS", "IN", "SYNC", "MESSAGE"]
+    assert header.split() == ["NAME", "REF", "READY", "REASON", "ATTEMPTED", "APPLIED", "OBJECTS", "LAST", "SYNC", "MESSAGE"]
     assert row.split(maxsplit=8) == [
         *("shop", "main", "False", "ManifestInvalid", "4f4f4f4", "0000000", "1", "never"),
         "a.yaml:3: kind is missing",

@@ -55,7 +55,7 @@ async def veil(
 
 async def test_the_list_tells_copies_apart_and_a_script_has_to_confirm(home: BackupHome, veil: Veil) -> None:
     rows = [line.split()[2:] for line in (await veil("backup", "list"))[1].splitlines()[1:]]
-    assert rows == [["1.0", "MiB", "earlier", "present"], ["0.0", "MiB", "this", "empty"]]
+    assert rows == [["1.0", "MiB", "earlier", "present"], ["0", "B", "this", "empty"]]
     code, said = await veil("restore")
     assert (code, "`--at aaaaaaaa`" in said, "`--yes`" in said, home.done("restore")) == (1, True, True, [])
     code, said = await veil("restore", "--yes")
