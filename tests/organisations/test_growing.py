@@ -57,7 +57,8 @@ async def _grow(founders: Founders, booted: BootedMachine) -> None:
 
 async def _place_under_keys(founders: Founders, tenant: Operator, size: tuple[int, int]) -> None:
     def has_size(status: Obj) -> bool:
-        return bool(keys := status["keys"]) and (keys["threshold"], keys["members"]) == size
+        is_ready = not any(step.startswith("this node:") for step in status["next"])
+        return is_ready and bool(keys := status["keys"]) and (keys["threshold"], keys["members"]) == size
 
     founders.organisations.begin()
     await founders.status(tenant, has_size, f"the keys are {size[0]} of {size[1]}", within_s=CEREMONY_S)

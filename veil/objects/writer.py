@@ -441,7 +441,7 @@ class ChainWriter:
         if keys is None:
             raise FheUnavailable(
                 "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
-                hint="an administrator publishes one with `veil key ceremony`; on a new cluster wait until it is ready",
+                hint="a node needs a moment to accept new keys; `veil doctor` says what it waits for, or who has to make them",
             )
         data_bytes = room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
         contents = self._contents(wanted.parts)
