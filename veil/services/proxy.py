@@ -26,7 +26,7 @@ STATUS = "services.sites"
 
 
 class ProxyStatus(msgspec.Struct, frozen=True):
-    """How the sites fare. ``ports`` are open; ``reason`` and ``message`` say why not all of them are.
+    """How the sites fare. haproxy has been given ``ports``; ``reason`` and ``message`` say why not all are open.
 
     ``serves`` is the :func:`mark` of what is served there.
     """

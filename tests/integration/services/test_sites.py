@@ -19,10 +19,11 @@ from msgspec import structs
 from bench.mesh.wires import wires
 from tests.doubles.waiting import ENOUGH_S
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
+from veil.errors import ContainerFailed
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy
 from veil.services.carrier import haproxy, outgoing
-from veil.services.carrier.sites import PROGRAM
+from veil.services.carrier.sites import PROGRAM, Sites
 from veil.services.state import Certificate, SiteRoute
 
 pytestmark = [
@@ -198,6 +199,22 @@ async def test_a_port_that_another_program_has_is_left_to_it(machine: Machine) -
         assert str(machine.https) in proxy_status.message
         assert (await ask(machine, "shop.test"))[0] == 200
     assert (await machine.serve(machine.site("shop.test"))).ports == (machine.http, machine.https)
+
+
+async def test_a_haproxy_that_listens_late_is_not_taken_for_another_program(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    until_open = Sites._until_open
+
+    async def too_late(self: Sites, ports: list[int]) -> None:
+        await until_open(self, ports)
+        raise ContainerFailed("haproxy does not listen")
+
+    with monkeypatch.context() as slow:
+        slow.setattr(Sites, "_until_open", too_late)
+        assert (await machine.serve(machine.site("shop.test"))).reason == "NotListening"
+    proxy_status = await machine.serve(machine.site("other.test"))
+    assert (proxy_status.ports, proxy_status.reason) == ((machine.http, machine.https), "")
 
 
 async def test_haproxy_does_with_what_the_service_unit_leaves_it(

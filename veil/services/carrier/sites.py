@@ -71,7 +71,7 @@ class Sites:
             try:
                 now = await self._serve(state, status)
             except (OSError, ContainerFailed) as error:
-                now = ProxyStatus(status.ports if proxy.running(self._beside) else (), "NotListening", str(error))
+                now = self._failed(status.ports, error)
         if now != status:
             if now.reason:
                 log.warning("sites: %s: %s", now.reason, now.message)
@@ -97,16 +97,22 @@ class Sites:
         process = proxy.running(self._beside)
         had = status.ports if process is not None else ()
         ports = WebPorts(*(port if port in had or _is_free(port) else 0 for port in state.site_ports))
-        if any(ports):
+        if usable := tuple(port for port in ports if port):
             wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
             if process is None or wanted != self._given:
                 await self._give(program, wanted, process)
-                await self._until_open([port for port in ports if port])
+                try:
+                    await self._until_open(list(usable))
+                except ContainerFailed as error:  # a slow haproxy may still open them, and is no other program then
+                    return self._failed(usable, error)
                 self._given = wanted
         taken = [str(port) for port in state.site_ports if port not in ports]
         message = f"another program uses port {' and '.join(taken)}" if taken else ""
         serves = proxy.mark(state.sites, state.certificates)
-        return ProxyStatus(tuple(port for port in ports if port), "SitePortTaken" if taken else "", message, serves)
+        return ProxyStatus(usable, "SitePortTaken" if taken else "", message, serves)
+
+    def _failed(self, ports: tuple[int, ...], error: Exception) -> ProxyStatus:
+        return ProxyStatus(ports if proxy.running(self._beside) else (), "NotListening", str(error))
 
     async def _give(self, program: str, wanted: dict[str, str], process: ProcessId | None) -> None:
         """Raises ContainerFailed for what haproxy does not take: it goes on with what it has."""
