@@ -2,6 +2,9 @@
 
 A client's node and two with a replica each, in network namespaces, as in :mod:`bench.services`. Something fails amid the
 connections and is mended before the last of them; others stay open all the time. Needs root, nftables and the CNI plugins.
+
+On two shared cores, none of 1,000 new connections is lost when an instance dies, its node dies or a cable is pulled. The
+slowest takes 0.3 s, 0.4 s and 2.0 s.
 """
 
 import argparse

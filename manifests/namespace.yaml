@@ -3,3 +3,6 @@ apiVersion: veil.dev/v1alpha1
 kind: Namespace
 metadata:
   name: team-a
+# spec:
+#   homePeers: [12D3KooW…]    # the `peerID` of nodes in `veil get nodes -o yaml`
+#   viewers: ["0x…"]          # their `operator` there

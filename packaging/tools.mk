@@ -35,6 +35,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
 	@touch $@
 
+# `npm install --no-save` checks the lock file's hashes. `npm ci` fails where a registry lacks another platform's optional binaries.
 .setup/npm: contracts/package.json contracts/package-lock.json | .setup
 	@echo "==> npm packages (solc, OpenZeppelin, anvil, forge) in contracts/node_modules"
 	@cd contracts && $(NPM_INSTALL)

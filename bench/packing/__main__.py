@@ -3,6 +3,9 @@
 Every policy sees the same workloads come and go; what it accepts is compared with best-fit on exact figures, history by history.
 The encoded policies use the encoding of a key epoch and compute what the circuit computes, without encrypting: encryption
 changes the cost of a decision, not the decision.
+
+With identical nodes (``--alike``), ``default`` loses 1.4 % and ``precise`` 0.3 %. A ``referenceNode`` in the key plan that is
+eight times off costs ``default`` up to 2.2 points more, or 4.5 with identical nodes.
 """
 
 import sys

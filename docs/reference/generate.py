@@ -7,10 +7,20 @@ import re
 from dataclasses import MISSING, fields
 from pathlib import Path
 
-from docs.reference import cli_page, kind_pages, kubernetes_page
+from docs.reference import cli_page
 from docs.reference.markdown import table
 from veil.access.table import READERS, Content, Party
-from veil.cli.diagnosis.explanations import EXPLANATIONS, backups, clusters, gitops, instances, keys, network, placement
+from veil.cli.diagnosis.explanations import (
+    EXPLANATIONS,
+    autoscalers,
+    backups,
+    clusters,
+    gitops,
+    instances,
+    keys,
+    network,
+    placement,
+)
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
 
 FOLDER = Path(__file__).parent
@@ -20,8 +30,7 @@ def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
-        "conditions.md": _reasons(),
-        "kubernetes-fields.md": kubernetes_page.tables(),
+        "conditions.md": {"Reasons": _reasons()},
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),
@@ -30,7 +39,7 @@ def pages() -> dict[str, str]:
             "Sign-in": _settings(OidcSettings),
         },
     }
-    return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()} | kind_pages.pages()
+    return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()}
 
 
 def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
@@ -48,8 +57,8 @@ def _readers() -> list[list[str]]:
     return [["", *map(str, Party)], *rows]
 
 
-def _reasons() -> dict[str, list[list[str]]]:
-    """Returns a table for each subject, by its heading. Each reason stands in one of them."""
+def _reasons() -> list[list[str]]:
+    """Returns a row for each subject. Each reason stands in one of them."""
     waiting = {reason for reason in placement.NOT_FINAL if reason.startswith("WaitingFor")}
     subjects = {
         "A replica waits for a node": {*placement.PLACING},
@@ -57,19 +66,15 @@ def _reasons() -> dict[str, list[list[str]]]:
         "Service": {*network.SERVICES},
         "Ingress": {*network.SITES},
         "GitSource": {*gitops.SOURCES},
+        "HorizontalPodAutoscaler": {*autoscalers.AUTOSCALERS},
         "Backups of a claim": {*backups.BACKUPS},
         "Renewal of the keys": {*keys.RENEWAL},
         "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
-        "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
+        "Inside a placement round, in logs": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }
     subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())
-    head = ["reason", "meaning", "what to do"]
-    return {heading: [head, *map(_reason, sorted(reasons))] for heading, reasons in subjects.items()}
-
-
-def _reason(reason: str) -> list[str]:
-    words = EXPLANATIONS[reason]
-    return [f"`{reason}`", words.meaning, words.todo]
+    rows = ([subject, ", ".join(f"`{one}`" for one in sorted(reasons))] for subject, reasons in subjects.items())
+    return [["subject", "reasons"], *rows]
 
 
 def _settings(group: type) -> list[list[str]]:

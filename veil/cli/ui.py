@@ -22,6 +22,10 @@ def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
 
     The console listens on this machine only, and asks the kubeconfig's node. The printed address works once, within five minutes.
     From another machine, use `ssh -L PORT:127.0.0.1:PORT` and give the same PORT to --port.
+
+    A node can serve the console itself (VEIL_CONSOLE_LISTEN). The node checks rights at every request. Contract wallets
+    (ERC-1271) cannot sign in. A session by a token or a wallet ends after 12 hours without use, after seven days, or when the
+    node stops. Each session needs a cookie and a key that the page keeps, and requests from other web pages are refused.
     """
     asyncio.run(_serve(connection.config(), port, opens=not no_browser))
 

@@ -44,12 +44,22 @@ quota:
   # For the claims of all workloads, also of those that do not run.
   storage: 100Gi
 
+# Instances here cannot resolve a workload or Service that lists no port, and their status says so. It does not list refused
+# connections. An Instance's own name (db-1-0) leads nowhere: use the workload's, or the replica's (db-0.db). An Ingress, a
+# LoadBalancer and a NodePort need a home node that is a machine; their replicas may run here.
+#
+# The node serves 175 namespaces, each with 127 ports for TCP and 127 for UDP. The first question takes some seconds for a
+# replica's name, and for all but a namespace's first 8 names.
+#
+# While the node's container restarts, the gateway leads connections to the pods' last known addresses for one minute. If another
+# Instance's pod gets such an address meanwhile, they reach that pod. When the node's pod moves, connections end, and names do not
+# resolve until it runs again.
 network:
   # Private addresses that Instances of your own namespaces may reach: [10.0.0.5:5432, 10.0.1.0/24]
   allow: []
   # Public networks that no Instance may reach, such as those of the cluster's machines.
   closed: []
-  # The most Kubernetes Services that the node makes.
+  # The most Kubernetes Services that the node makes. One namespace of another operator gets a quarter of them.
   services: 200
 
 # The administrators make these two.

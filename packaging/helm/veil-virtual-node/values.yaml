@@ -25,6 +25,8 @@ budget:
 #     apiAccounts: [argo]     # the service accounts whose Pods may use this cluster's API; or ["*"]
 namespaces: {}
 
+# A new port opens within about 0.2 s. While the virtual node is away, new connections wait for 60 s. A Pod has at most 256 open
+# ports, 1,024 connections and 64 requests to the API at a time. All your Pods on one host have 4,096 connections.
 network:
   # The IPv4 ranges of this cluster's Pods and Services, and the address of its DNS Service.
   ranges: []

@@ -18,9 +18,9 @@ def test_every_reason_is_explained(source: str) -> None:
     assert not {reason for reason in found if f"`{reason}`" not in PAGE}
 
 
-def test_every_explanation_has_one_row() -> None:
+def test_every_explanation_is_listed_once() -> None:
     tables = PAGE.split("## Reasons")[1].split("## Node")[0]
-    assert sorted(re.findall(r"^\| `(\w+)` \|", tables, re.M)) == sorted(EXPLANATIONS)
+    assert sorted(re.findall(r"`([A-Z]\w+)`", tables)) == sorted(EXPLANATIONS)
 
 
 def test_every_condition_of_a_node_is_explained() -> None:

@@ -29,3 +29,38 @@ def test_what_pages_refer_to_is_there() -> None:
     without_gaps = sorted(words for words in named if not re.search(r"KIND|FIELD|COMMAND", words))
     assert len(without_gaps) > 30
     assert [words for words in without_gaps if CliRunner().invoke(veil, words.split()).exit_code] == []
+
+
+def explained(path: str) -> str:
+    result = CliRunner().invoke(veil, ["explain", path], catch_exceptions=False)
+    return " ".join(result.output.split())
+
+
+@pytest.mark.parametrize(
+    ("path", "said"),
+    [
+        ("pod.spec.nodeName", "Refused: select the node by its label"),
+        ("deployment.spec.template.spec", "nodeName Refused: select the node by its label"),
+        ("pod.spec.hostUsers", "Refused unless it is true: a container gets a user namespace"),
+        ("pod.spec.priority", "Has no effect: Veil stops no pod"),
+        ("pod.spec.tolerations.effect", "Some values have no effect: all taints"),
+        ("pod.spec.securityContext.sysctls", "Refused without once: the kernel's settings"),
+        ("pvc.spec.resources", "Has no effect"),
+        ("job.spec.backoffLimit", "Default"),
+        ("job.spec.parallelism", "Default: 1."),
+        ("service.spec.loadBalancerSourceRanges", "Some values are refused: a LoadBalancer answers every client"),
+        ("cronjob.spec.failedJobsHistoryLimit", "From 0 to 100. Default: 1."),
+    ],
+)
+def test_a_field_has_its_values_and_its_fate_once(path: str, said: str) -> None:
+    assert explained(path).count(said) == 1
+
+
+def test_only_a_templates_owners_are_said_to_have_no_effect() -> None:
+    assert "reach no object" in explained("deployment.spec.template.metadata")
+    assert "reach no object" not in explained("deployment.metadata")
+
+
+@pytest.mark.parametrize("path", ["initContainers.restartPolicy", "containers.livenessProbe.terminationGracePeriodSeconds"])
+def test_a_field_is_not_called_refused_where_it_is_honoured(path: str) -> None:
+    assert "Refused" not in explained(f"pod.spec.{path}")

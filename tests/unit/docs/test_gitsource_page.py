@@ -19,7 +19,7 @@ def test_every_reason_is_there() -> None:
     about = {Cause.REPOSITORY, Cause.COMMIT, Cause.CONFIRMATION}
     found = {reason for reason, words in EXPLANATIONS.items() if words.cause in about} | {"Applied", "Progressing", "Suspended"}
     assert len(found) >= 18
-    assert not {reason for reason in found if f"| `{reason}` |" not in CONDITIONS}
+    assert not {reason for reason in found if f"`{reason}`" not in CONDITIONS}
 
 
 def test_every_command_is_there() -> None:

@@ -15,10 +15,10 @@ CONDITIONS = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 PROOFS: dict[str, list[str]] = yaml.safe_load((ROOT / "tests" / "unit" / "docs" / "instance_proofs.yaml").read_text())
 
 
-def test_every_reason_has_a_row_and_a_test() -> None:
+def test_every_reason_is_listed_and_has_a_test() -> None:
     found = reasons("veil/agent/status.py")
     assert len(found) >= 15
-    assert not {reason for reason in found if f"| `{reason}` |" not in CONDITIONS}
+    assert not {reason for reason in found if f"`{reason}`" not in CONDITIONS}
     assert not {reason for reason in found if not any("::test_" in proof for proof in PROOFS.get(reason, ()))}
 
 

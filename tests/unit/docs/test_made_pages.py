@@ -5,5 +5,5 @@ from docs.reference import generate
 
 def test_they_are_up_to_date() -> None:
     pages = generate.pages()
-    assert len(pages) >= 9
+    assert len(pages) >= 4
     assert [name for name, text in pages.items() if (generate.FOLDER / name).read_text() != text] == [], "run `make docs`"

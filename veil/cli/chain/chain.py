@@ -43,7 +43,15 @@ def install() -> None:
 @directory_option
 @account_options
 def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> None:
-    """Keep a copy of the chain, and validate if this machine holds a seat or is a witness."""
+    """Keep a copy of the chain, and validate if this machine holds a seat or is a witness.
+
+    The chain gives each member's account 1.5 million gas a minute, up to 5,000 million, and burns all fees. A new account
+    starts with 1,000 million (the first 100 accounts, then two more a day). An object takes about 62,000. The ether has no
+    other value, so stakes have none.
+
+    To outbid the others, a member has to fill whole blocks of 30 million, which burns a year's allowance within minutes. A
+    member can still make the chain grow by some hundred megabytes a day for each of its accounts: expel one that does.
+    """
     from veil.members_chain.files import ChainFiles
     from veil.members_chain.service import ChainService
 

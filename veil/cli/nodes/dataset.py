@@ -42,6 +42,10 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
 
     A node has at most 6 datasets with 16 owners in all, and a template 4 datasets. A contact has 64 bytes, and each list of the
     file 256 entries. The node lists the newest 64 refused programs of each dataset, and records 16,384 characters of a command.
+
+    The node declines a dataset while VEIL_HOST_NETWORK or VEIL_HOST_PID is yes, or while VEIL_HOST_PATHS overlaps the dataset's
+    folder, the node's directory or the file of datasets. It compares these paths as written, so write them without symbolic
+    links.
     """
     from veil.config import load_settings
     from veil.datasets.listing import listing_lines

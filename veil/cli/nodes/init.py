@@ -50,6 +50,10 @@ def init(
     """Create a node's directory, its key, its operator's account and a settings file. Existing files stay unchanged.
 
     The command then prints the account that needs ether, and the next steps.
+
+    A Pod gets a local address of VEIL_NETWORK_SUBNET instead of one of VEIL_POD_NETWORK if its node lacks that setting, has
+    used up its /24 of that network, or has a route into it. Pods reach a real machine within VEIL_POD_NETWORK only if an entry
+    of VEIL_NETWORK_ALLOW lies within it too.
     """
     values = {
         **first_settings(address),

@@ -1,5 +1,6 @@
 """Implements `veil explain`: the fields of a kind, from the schemas that validation uses. Needs no node."""
 
+from collections.abc import Iterator
 from typing import Any
 
 import click
@@ -15,6 +16,7 @@ WIDTH = 100
 def explain(path: str, recursive: bool) -> None:
     """Show the fields of a kind, e.g. `veil explain workload.spec.template`."""
     from veil.client.kinds import find
+    from veil.manifest.fates.describing import unhonoured_below
     from veil.manifest.kubernetes.forms import FORMS
     from veil.manifest.schemas import FILE_KINDS, KINDS, schema
 
@@ -24,22 +26,34 @@ def explain(path: str, recursive: bool) -> None:
     if kind not in (*KINDS, *others, *FILE_KINDS):
         raise ConfigInvalid(f"{kind} has no schema", hint=f"kinds with one: {', '.join((*KINDS, *others))}")
     whole = part = others[kind]() if kind in others else schema(kind)
+    fate = ""
     for index, field in enumerate(fields):
         known = _properties(part)
-        if field not in known:
+        fate = unhonoured_below(kind, fields[:index], known).get(field, "")
+        if field not in known and not fate:
             where = ".".join([word, *fields[:index]])
             raise ConfigInvalid(
                 f"{where} has no field {field!r}", hint=f"{did_you_mean(field, known)}it has: {', '.join(known) or 'none'}"
             )
-        part = known[field]
+        part = known.get(field, {})
     click.echo(f"{click.style('KIND:', bold=True)}     {kind}")
     click.echo(f"{click.style('VERSION:', bold=True)}  {whole['properties']['apiVersion']['description']}")
     if fields:
-        click.echo(f"{click.style('FIELD:', bold=True)}    {'.'.join(fields)} {_type(part)}")
-    click.echo(f"\n{click.style('DESCRIPTION:', bold=True)}\n{_wrapped(part.get('description', ''), '  ')}")
+        click.echo(f"{click.style('FIELD:', bold=True)}    {'.'.join(fields)} {_type(part) if part else ''}".rstrip())
+    paragraphs = filter(None, (part.get("description"), " ".join(_values(part)), fate))
+    click.secho("\nDESCRIPTION:", bold=True)
+    click.echo(_wrapped("\n\n".join(paragraphs), "  "))
     if known := _properties(part):
         click.echo(f"\n{click.style('FIELDS:', bold=True)}")
         _print_fields(part, path, "  ", recursive)
+    _print_unhonoured(unhonoured_below(kind, fields, known))
+
+
+def _print_unhonoured(fates: dict[str, str]) -> None:
+    if fates:
+        click.secho("\nUNLIKE IN KUBERNETES:", bold=True)
+    for name, fate in fates.items():
+        click.echo(f"  {click.style(name, bold=True)}\n{_wrapped(fate, '    ')}\n")
 
 
 def _print_fields(part: dict[str, Any], path: str, indent: str, recursive: bool) -> None:
@@ -56,14 +70,18 @@ def _print_fields(part: dict[str, Any], path: str, indent: str, recursive: bool)
 def _details(part: dict[str, Any], path: str) -> str:
     """Returns a field's entry in its parent's list. A description's further paragraphs have corner cases, and are left out."""
     summary, _, corner_cases = part.get("description", "").partition("\n\n")
-    texts = [summary]
+    more = f"`veil explain {path}` says more." if corner_cases else ""
+    return " ".join(filter(None, (summary, *_values(part), more)))
+
+
+def _values(part: dict[str, Any]) -> Iterator[str]:
+    """Yields sentences on the values that a field can have."""
     if "enum" in part:
-        texts.append(f"One of {', '.join(map(str, part['enum']))}.")
-    if part.get("default") not in (None, {}, ""):
-        texts.append(f"Default: {str(part['default']).lower() if isinstance(part['default'], bool) else part['default']}.")
-    if corner_cases:
-        texts.append(f"`veil explain {path}` says more.")
-    return " ".join(text for text in texts if text)
+        yield f"One of {', '.join(map(str, part['enum']))}."
+    if "minimum" in part and "maximum" in part:
+        yield f"From {part['minimum']} to {part['maximum']}."
+    if (default := part.get("default")) not in (None, {}, ""):
+        yield f"Default: {str(default).lower() if isinstance(default, bool) else default}."
 
 
 def _object(part: dict[str, Any]) -> dict[str, Any]:

@@ -61,6 +61,11 @@ def restore(
 
     A restore can fail after the data was replaced, if the node stops answering at that moment. The earlier data is then in
     claims/….before-… on that node, for seven days. Run the restore again to be sure.
+
+    A claim that has left a lost node returns there, with its workload, only if the restore
+    fails or is cancelled. To restore a deleted claim, apply it again with its workload, and run `veil restore`: a claim without
+    files gets the newest backup that is not empty. While a node still holds the deleted claim's data, `veil undelete` brings
+    back all of it instead.
     """
     from veil.client import backups
 

@@ -50,6 +50,19 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
 
     Without a round, `takeover` confirms that the replica took over a place that its node had, and that was left to it. Audit
     the append that it names, too.
+
+    Nodes keep transcripts for 24 hours by default (`veil policy set --transcript-retention-s`). After that, only the record on
+    the chain can be checked. After a key rotation, the decryption cannot be checked.
+
+    Each node declares its own free capacity. An audit cannot tell whether that figure is true, or which nodes were eligible at
+    the time.
+
+    A transcript has the marks of the nodes that got an offer. An audit cannot tell how the coordinator chose among the marked
+    nodes.
+
+    To detect a wrong decryption share, one member more than the threshold must have answered. To name the member, two more.
+
+    A round that placed nothing cannot be audited. Its transcript is in transcripts/ in the node's directory.
     """
     from dataclasses import replace
 

@@ -124,6 +124,16 @@ def ceremony(
 
     Try again if the error says "has twins, not --runs 16" although none of you gave --runs: your nodes have heard different
     versions of some node.
+
+    With runs, a cheat could stop instead of being caught. So your node refuses from then on the dealers that it missed between
+    the pick of the kept run and the end of its checks. A dealer that resumes before the others give up leaves no such record.
+    If it has lost its folder ceremony/, go on without it, or have each operator delete the file that the error names. Each
+    deletion gives a cheat one more chance of one in the number of runs.
+
+    If a dealer is named as a cheat, publish no epoch of this ceremony; the active one is not affected. Keep the evidence file,
+    and compare the name with the other operators. Have the named operator check its machine: faulty memory and a changed
+    installation look like cheating. Then hold a ceremony without that dealer, and consider removing it from the committee and
+    the cluster.
     """
     if give_up:
         _give_up(directory, output)

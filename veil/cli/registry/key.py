@@ -90,6 +90,11 @@ def renewal(choice: str, founders: int | None, directory: Path) -> None:
     worn keys, a day or more after the last one. Keys are worn when the node itself or two organisations have counted half of
     their decisions, and the policy's decisionsPerCandidate is at least its default. In a founded cluster, the first ceremony
     after a join or a departure is never unusual.
+
+    A renewal stops when a dealer has cheated, given up or disagreed: see `veil help key ceremony`. It also stops after 12
+    interruptions of this dealer, and after 3 unusual ceremonies in a row: find out what causes them. If too few members are
+    left, add a node to the organisation that lost one. If an unfinished ceremony with runs has lost a dealer, ask its operator,
+    who may have evidence of a cheat; every member then has to turn the renewal on again.
     """
     from veil.errors import NotFound
     from veil.node.epochs.consent_files import ConsentFiles

@@ -58,6 +58,13 @@ def trust_signer(
 
     A policy has at most 16 signers, within its 4,096 bytes. A signature and a trusted root have at most 256 KiB. A node reads
     16 signatures of a digest in each way of storing, among the first 64 bundles, for 120 s. It remembers 4,096 images.
+
+    Docker and Kubernetes know an image of several platforms by its index, so sign the index, as `cosign sign` does.
+
+    On a Kubernetes cluster as a member, templates must name images by digest. Veil's image has no cosign: build one that adds
+    it, or that member accepts no replicas under such a rule.
+
+    The runtime process has no images, and runs nothing under such a rule.
     """
     signer = _signer(name, {option: str(value) for option, value in given.items() if value is not None}, remove, every)
     _print(asyncio.run(_trust(name, signer, every, keystore, directory)), output)

@@ -72,6 +72,14 @@ def can_i(
 
     A role or binding without the annotation veil.dev/in-effect was stored while roles had no effect. It counts only after you
     delete it and create it again.
+
+    Unlike in Kubernetes, you cannot change the built-in roles. ServiceAccounts as subjects and an aggregationRule are stored
+    with a warning, and have no effect. A status needs the permission for the whole object. exec, attach, portforward and uplink
+    need create, also by a WebSocket. Writing a GitSource needs create, update and delete for all kinds of veil.dev that it can
+    apply, and its preview needs get. With ?permitted=true, a list across namespaces has those where the user may list.
+
+    A role gives at most 20,000 combinations of verb, group, resource and name. The roles and bindings of one namespace take at
+    most 1 MiB, and so do the cluster-wide ones.
     """
     if (verb or subresource) if lists else not resource:
         raise click.UsageError("Give a verb and a resource, or --list.")

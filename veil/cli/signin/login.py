@@ -37,6 +37,13 @@ def login(
 
     Without a fingerprint the command trusts the authority in your kubeconfig, or else those of your machine, or else asks you
     to compare.
+
+    The node keeps each session's refresh token in api/tokens/, and asks the provider about it and the person's groups every
+    five minutes. A session outlives a restart of the node, and new keys of the provider.
+
+    If the provider refuses, as it does for a disabled person, the session ends with its watches, logs and shells.
+
+    While the provider is down, nobody can sign in. Sessions go on for seven days, and then get 503 until it is back.
     """
     from veil.cli.signin import flows
     from veil.cli.signin.trust import trusted_authority

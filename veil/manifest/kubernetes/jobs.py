@@ -123,8 +123,12 @@ def schema() -> Schema:
     return OWNER.schema(
         {
             "completions": {**fields["replicas"], "description": "How many pods have to succeed. Public."},
-            "parallelism": fields["parallelism"],
-            "backoffLimit": {**template["backoffLimit"], "default": BACKOFF_LIMIT_DEFAULT},
+            "parallelism": {**fields["parallelism"], "description": "The most pods that run at a time. Public. Default: 1."},
+            "backoffLimit": {
+                **template["backoffLimit"],
+                "description": "How often each pod is tried again before it fails.",
+                "default": BACKOFF_LIMIT_DEFAULT,
+            },
             **{name: template[name] for name in _OPTIONAL},
             "ttlSecondsAfterFinished": fields["ttlSecondsAfterFinished"],
             "suspend": fields["paused"],

@@ -28,7 +28,19 @@ image tags: name a digest so that all tasks run one build.
 A task owns no object, and an owner that you add later does not delete it. A workload that another node creates under a task's
 name replaces the task.
 
-NetworkPolicies select a task by its own labels. If the namespace has any, a task has no connections for its first seconds."""
+NetworkPolicies select a task by its own labels. If the namespace has any, a task has no connections for its first seconds.
+
+A matching Pod or Job is placed as usual, with a warning, if it is larger than a slot, or asks for a volume, a runtime class
+or a rule about nodes that the pool lacks. So is one that asks for a host port, shares the machine's network or processes,
+keeps its pods together or apart, has an owner in the namespace, or is sent to another home node than the first. A node that
+is no home node cannot read the pool, and places it without a warning. A member that is a Kubernetes cluster holds no slots.
+
+If a slot's node is silent for a lease, and for 30 seconds, tasks that may have begun fail with NodeLost; the others get
+another slot. If it is drained or outside its hours, or you delete the pool, running tasks fail with SlotLost; the others
+wait. If it refuses an image's signers, the task fails with ImageRefusedByNode. On a cordoned node tasks go on and none
+starts; the empty slot moves, unless a claim holds it.
+
+If the home node is lost with its disk, remove it from homePeers: the next node then accepts new tasks."""
 
 _NO_IMAGE = "veil.dev/slot"
 _OF_TEMPLATE = ("volumes", "runtimeClassName")
@@ -162,7 +174,7 @@ def schema() -> schemas.Schema:
         "volumes": template["volumes"] | {"description": "The claims, datasets and directories of nodes that tasks may mount."},
         "image": {"type": "string", "description": "With a dataset: an image that its site has approved. No slot runs it."},
         "runtimeClassName": template["runtimeClassName"],
-        "placement": spec["placement"],
+        "placement": {**spec["placement"], "description": "Where slots go. Public."},
     }
     properties = whole["properties"] | {
         "kind": {"type": "string", "description": KIND},

@@ -1,7 +1,9 @@
 """A capability is work that a node does beside placing and running replicas, such as backups or GitOps.
 
-It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It only
-describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a capability.
+It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It
+only describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a
+capability: name its package beside ``sites`` in the import contracts of pyproject.toml. :mod:`veil.node.scaling.capability` is
+an example.
 
 A protocol also needs its readers in :mod:`veil.access.table`, a condition its line in docs/reference/conditions.md, and a source
 for the API its routes in :mod:`veil.api.routes`. The node refuses to start if two loops or two conditions have one name, or if

@@ -1,9 +1,10 @@
 """Puts every reason into plain words: which class of reason it is, what it means, what to do. No text here has a figure in it.
 
-`veil why`, the console and docs/reference/conditions.md (`make docs`) show this table. Placement, the agent and the rollout give
+`veil why` and the console show this table, and `make docs` lists its reasons. Placement, the agent and the rollout give
 the reasons; a test compares the table with them, so that no reason is left without words.
 """
 
+from veil.cli.diagnosis.explanations.autoscalers import AUTOSCALERS
 from veil.cli.diagnosis.explanations.backups import BACKUPS
 from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause, Explanation
 from veil.cli.diagnosis.explanations.clusters import CLUSTERS
@@ -36,7 +37,7 @@ _PHASES: dict[str, Explanation] = {
 
 EXPLANATIONS: dict[str, Explanation] = (
     {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
-    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS | RENEWAL).items()}
+    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS | RENEWAL | AUTOSCALERS).items()}
     | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
     | {reason: Explanation(Cause.RUNTIME, *words) for reason, words in CLUSTERS.items()}
     | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}

@@ -32,6 +32,7 @@ class Cause(StrEnum):
     ENDING = "ending"
     WELL = "well"
     SITE = "site"
+    AUTOSCALER = "autoscaler"
     UNKNOWN = "unknown"
 
 
