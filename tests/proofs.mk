@@ -86,7 +86,7 @@ test-machine: setup ## Veil under systemd in a Debian guest (half an hour when e
 	@$(BIN)/python -m tests.machine.disk
 	@unshare --net $(PYTEST) -s tests/machine
 
-fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its last copy (five minutes; root)
+fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its last backup (five minutes; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@$(BIN)/python -m pytest -s tests/fire
 

@@ -1,4 +1,4 @@
-"""The rules of the tree that import-linter does not hold: small folders, unambiguous names, short lists of arguments."""
+"""The rules of the tree that import-linter does not hold: small folders, unambiguous names, few arguments, first lines."""
 
 import ast
 from collections import Counter, defaultdict
@@ -58,6 +58,12 @@ def heading(source: str, function: ast.FunctionDef | ast.AsyncFunctionDef) -> st
     return "\n".join(source.splitlines()[: function.lineno]).rpartition("\n\n")[2]
 
 
+def without_first_line(sources: Mapping[str, str]) -> list[str]:
+    """Returns the modules whose docstring is missing, or breaks off at the end of its first line."""
+    first_lines = {name: (ast.get_docstring(parsed(source)) or "").partition("\n")[0] for name, source in sources.items()}
+    return [name for name, line in first_lines.items() if not line.endswith(".")]
+
+
 def test_no_folder_is_crowded() -> None:
     assert crowded(modules("veil", "controllers", "bench", "tests")) == {}
 
@@ -71,9 +77,15 @@ def test_a_function_with_many_arguments_says_why() -> None:
     assert list(overloaded(product())) == []
 
 
+def test_a_modules_first_line_can_be_read_alone() -> None:
+    assert without_first_line(product()) == []
+
+
 def test_each_rule_catches_what_breaks_it() -> None:
     assert crowded([f"full/{number}.py" for number in range(FILES_MAX + 1)]) == {"full": FILES_MAX + 1}
     assert ambiguous({"a.py": "class Plan: ...", "b.py": "class Plan: ...\nclass Step: ..."}) == {"Plan": ["a.py", "b.py"]}
     nine = "(a, b, c, d, e, f, g, h, *, i): ..."
     source = f"{REASON}one for each option.\n@command\ndef excused{nine}\n\n\ndef plain{nine}"
     assert list(overloaded({"a.py": source})) == ["a.py: plain"]
+    heads = {"whole.py": '"""Loads keys.\n\nMore."""', "broken.py": '"""Loads keys and\nmore."""', "empty.py": ""}
+    assert without_first_line(heads) == ["broken.py", "empty.py"]

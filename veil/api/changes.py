@@ -1,5 +1,4 @@
-"""Checks a change against the stored object: one table says, for each kind, what is immutable, what may only grow, and
-what replaces Instances. Pure.
+"""Checks a change against the stored object, by a table of what is immutable, may only grow, or replaces Instances. Pure.
 
 The table follows Kubernetes where a change would lose data. Other fields that are immutable there, such as a selector or a
 Secret's type, can change here without harm.

@@ -1,5 +1,4 @@
-"""A field selector may name only fields that objects can have. One that no object can have matches nothing, which looks like an
-answer.
+"""Refuses a field selector that names a field which no object can have: its empty result would look like an answer.
 
 Kubernetes' own kinds that are views here have the fields that Kubernetes selects them by; all others have those of their schema.
 """

@@ -1,4 +1,4 @@
-"""Gives `--cascade=orphan` its fate. Data stays, as in Kubernetes. Pods cannot, because no Instance runs without its Workload."""
+"""Handles `--cascade=orphan`. Data stays, as in Kubernetes. Pods cannot, because no Instance runs without its Workload."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Instances begin anew at a user's request: by `veil restart`, or because a pod was deleted.
+"""Restarts an Instance at a user's request: by `veil restart`, or because a pod was deleted.
 
 Who deletes a pod expects another one in its place. Here the replica keeps its name and its node, so that the view of it becomes
 another pod (:mod:`veil.rollout.pod_identity`) once nothing of the old one runs. Until then it is shown as being deleted.

@@ -1,5 +1,4 @@
-"""The verbs do to the store what a request asks for: get, list, create, update, patch, delete, with Kubernetes' rules and without
-HTTP.
+"""Carries out get, list, create, update, patch and delete on the store, with Kubernetes' rules and without HTTP.
 
 Spec, labels, annotations, finalizers and owner references of chain-held kinds, and a cordon, go through the
 :class:`~veil.api.ports.ObjectWriter`. Field managers and status are this node's own and go straight into the store; what was
@@ -49,7 +48,7 @@ from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.validation import exposure
+from veil.manifest.validation import secret_reach
 from veil.manifest.values import patches
 from veil.manifest.values.located import as_is
 from veil.manifest.values.selectors import Match, lasting, selector
@@ -417,7 +416,7 @@ class Verbs:
             new, admitted, set_aside = granted(new, admitted, live, self._writer)
             new, admitted, not_stored = as_stored(new, admitted, live)
             space = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
-            warnings += (*set_aside, *not_stored, *exposure.warnings(new, space, partial(self._store.list, "Node")))
+            warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, space, partial(self._store.list, "Node")))
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
                 autoscaled.warn_of_count(asked, new, self._store)
             if kind.stored == AUTOSCALER.stored:

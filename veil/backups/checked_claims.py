@@ -1,4 +1,4 @@
-"""The engine works only on claims that the node has checked: any home node can send an order to any node.
+"""Defines the types which prove that the node has checked an order about a claim: any home node can send one to any node.
 
 To make one takes :data:`CHECKED`, which ruff lets only :mod:`veil.node.backups.local_claims` import.
 """

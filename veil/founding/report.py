@@ -1,4 +1,4 @@
-"""Builds the report of a cluster part by part, for `veil status` and the console. Each line of ``next`` is "who: what"."""
+"""Builds the report of a cluster for `veil status` and the console: organisations, chain, keys, and who has to act next."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Reports how the chain does, as this machine sees it."""
+"""Reads the state of the members' chain from this machine's geth and CometBFT."""
 
 import time
 from dataclasses import dataclass

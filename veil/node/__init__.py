@@ -1,3 +1,1 @@
-"""This package composes one node, and is the only place that knows all its parts: :mod:`veil.node.parts` makes them, and
-:mod:`veil.node.node` runs them.
-"""
+"""Composes one node: :mod:`veil.node.parts` makes its parts, and :mod:`veil.node.node` runs them."""

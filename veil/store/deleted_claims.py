@@ -15,7 +15,7 @@ from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.steering import is_at
 
 HELD_S = 7 * 86400
-"""How long a node holds the data of a deleted claim."""
+"""How long a node holds the data of a deleted claim. The help of `veil undelete` and `veil discard` says it in words."""
 
 _CLAIM = KINDS["PersistentVolumeClaim"]
 

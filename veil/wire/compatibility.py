@@ -1,7 +1,7 @@
 """Lists each feature that older nodes lack, with the first release that has it.
 
-Code asks by the feature's name. It asks of the cluster's least version where all nodes have to agree, and of one member's
-release (:func:`veil.wire.presence.knows`) where only that member has to take part.
+Code asks by the feature's name. It asks of the cluster's least version (:func:`veil.wire.policy.least_version_in`) where all
+nodes have to agree, and of one member's release (:func:`veil.wire.presence.knows`) where only that member has to take part.
 """
 
 import re

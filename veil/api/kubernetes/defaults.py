@@ -1,5 +1,4 @@
-"""The API fills in the defaults of containers and ports, as far as Kubernetes' tools read them: `kubectl describe` prints what it
-finds, and takes nothing for 0.
+"""Fills in the defaults of containers and ports that Kubernetes' tools read: `kubectl describe` prints a missing one as 0.
 
 What is stored has no defaults inside lists (:mod:`veil.objects.canonical`), and drops them when they come back.
 """

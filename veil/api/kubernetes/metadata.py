@@ -1,4 +1,4 @@
-"""Finds what a request changes of an object's notes, and joins the result of its write with what the node has meanwhile."""
+"""Finds what a request changes of annotations, finalizers and owners, and merges its result with the node's newer ones."""
 
 from msgspec.structs import replace
 

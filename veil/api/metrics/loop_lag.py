@@ -1,6 +1,4 @@
-"""A metric shows how long the event loop leaves things waiting: whatever computes for long on it holds up rounds, renewals and
-answers.
-"""
+"""Measures how late the event loop runs its tasks: a long computation there holds up rounds, renewals and answers."""
 
 import asyncio
 

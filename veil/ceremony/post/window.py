@@ -1,4 +1,4 @@
-"""Decides how many pieces of a post are asked for at once.
+"""Limits how many pieces of another dealer's message are fetched at once, so that other traffic does not queue.
 
 Gossip and rounds share the connection with the pieces, and wait behind those that are on their way. So the window grows while
 pieces come as fast as the fastest did, and halves when they begin to queue: the idea of LEDBAT (RFC 6817).

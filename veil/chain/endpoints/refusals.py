@@ -1,5 +1,4 @@
-"""Recognises what endpoints mean when they refuse: asked too often, no state of that block, too many blocks or calls, or no
-JSON-RPC at all.
+"""Classifies an endpoint's refusals: a rate limit, missing state, too many blocks or calls, or no JSON-RPC at all.
 
 Codes and words differ between clients and providers, and one code means different things: -32005 is "too many requests" here and
 "too many blocks" there. So words decide where a code does not.

@@ -1,5 +1,4 @@
-"""Tracks where one follower of the registry stands: what it has given out, what it remembers, and what it has read and not proven
-yet.
+"""Tracks how far one follower of the registry is: the logs that it has given out, remembers, and has yet to prove.
 
 Logs are proven by a ``head()`` that they lead to. That may come later than they: of a block whose state is gone there is
 none, and while a block is being mined some endpoints show its state before they show the block. So a head that is ahead of

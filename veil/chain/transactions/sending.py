@@ -1,4 +1,4 @@
-"""Sends one account's transactions in batches: those that are submitted at the same moment go together.
+"""Estimates, signs and broadcasts a batch of transactions: those that one account submits at the same moment.
 
 Two requests, however many transactions: one asks what each of them needs of gas, which nonce is free and what a block costs,
 the other hands over all that were signed. What the contract refuses shows at the estimate, before a nonce is taken. The nonce

@@ -333,7 +333,7 @@ def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
 
 def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     from veil.client.kinds import NAMESPACES
-    from veil.manifest.validation.exposure import unknown_notes
+    from veil.manifest.validation.secret_reach import unknown_notes
     from veil.manifest.values.organisations import FIELD, named_in
 
     if named := placement.get(FIELD) or named_in(client.find(NAMESPACES, where)):

@@ -1,5 +1,4 @@
-"""The shape ``choose`` marks each candidate that has the least score with one bit, then says "none fits". It takes 2 n
-look-ups."""
+"""The shape ``choose`` marks each candidate that has the least score, then says "none fits". It takes 2 n look-ups."""
 
 from veil.fhe.circuits import tables
 from veil.fhe.circuits.tables import INFEASIBLE

@@ -1,4 +1,4 @@
-"""Defines what the exact circuits mean, in clear. ``drawn`` is the number that they draw in secret."""
+"""Computes on plain numbers what the circuits of :mod:`.exact` compute encrypted. ``drawn`` is their secret tie-breaker."""
 
 from collections.abc import Sequence
 

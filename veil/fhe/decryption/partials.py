@@ -1,5 +1,4 @@
-"""Defines the wire forms of a member's partials: which result, which quorum, whose, and one field element for each subset and
-bit.
+"""Defines the wire forms of partial decryptions: result, quorum, member, and one field element for each subset and bit.
 
 A partial of a whole result is opened together with that result. A partial of some rows has their bodies folded in and is opened
 alone; it ends with a digest that names the result and the rows.

@@ -1,5 +1,7 @@
-"""Converts the networks of a compose file to NetworkPolicies: services without a common network do not connect, and a service on
-internal ones alone has no way out. A service that has another network than its own is refused where it would get more than that.
+"""Converts the networks of a compose file to NetworkPolicies.
+
+Services without a common network do not connect, and a service on internal ones alone has no way out. A service that has another
+network than its own is refused where it would get more than that.
 """
 
 from collections.abc import Iterator, Mapping

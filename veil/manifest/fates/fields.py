@@ -2,6 +2,10 @@
 
 A field that is missing here is honoured. tests/unit/manifest/fates/test_walk.py sets every field, and fails where that is untrue.
 A Pod with ``once`` honours some more (:mod:`veil.manifest.kubernetes.once`).
+
+To honour a further field of a pod, remove its line here. Add it to schemas/workload.json, translate it in
+:mod:`veil.manifest.kubernetes.pods`, and carry it out in :mod:`veil.agent.plan` and, for Kubernetes members, in
+:mod:`veil.pods.objects`. :mod:`veil.manifest.features` lists what such a member may be unable to do.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,7 +1,7 @@
 """Warns of, or refuses, labels and annotations that have an effect in Kubernetes and none here. Pure.
 
-:mod:`veil.manifest.own_names` judges the names below ``veil.dev/``, and :mod:`veil.manifest.network.exposure` those that limit
-who reaches a port.
+:mod:`veil.manifest.own_names` judges the names below ``veil.dev/``, and :mod:`veil.manifest.network.access_limits` those that
+limit who reaches a port.
 """
 
 import re

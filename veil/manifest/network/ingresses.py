@@ -2,7 +2,7 @@
 
 People set with annotations what the kind has no fields for. Two of them are fields of ours. Some only lift a controller's own
 limits, which are none here. All others change who gets in, or where to. One that was overlooked would open a door, so they are
-errors. :mod:`veil.manifest.network.exposure` judges classes, and the annotations of all other controllers.
+errors. :mod:`veil.manifest.network.access_limits` judges classes, and the annotations of all other controllers.
 """
 
 from collections.abc import Iterator

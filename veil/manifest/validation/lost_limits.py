@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from veil.manifest import own_names
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
 from veil.manifest.kubernetes.forms import asked_in_vain
-from veil.manifest.network import exposure
+from veil.manifest.network import access_limits
 from veil.manifest.values.located import Path
 from veil.types import Obj
 
@@ -25,7 +25,7 @@ class LostLimit(NamedTuple):
 def lost_limits(obj: Obj) -> list[LostLimit]:
     """Returns those of a valid object, by their places in Kubernetes' form. Annotations below veil.dev/ are left out."""
     found = [LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in asked_in_vain(obj) if one.is_refused]
-    return found + [LostLimit(*one) for one in (exposure.of_service(obj) if obj["kind"] == "Service" else ())]
+    return found + [LostLimit(*one) for one in (access_limits.of_service(obj) if obj["kind"] == "Service" else ())]
 
 
 def misplaced_limits(obj: Obj) -> list[LostLimit]:

@@ -19,7 +19,7 @@ from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs, task_pools
 from veil.manifest.kubernetes.once import needing_isolation, once_field, once_fields
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.network import exposure, http_routes, ingresses, network_policies, node_ports
+from veil.manifest.network import access_limits, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
@@ -79,7 +79,7 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
     if obj["kind"] == "Ingress":
         yield from ingresses.broken(obj)
         yield from http_routes.broken(obj) if http_routes.holds(obj) else ()
-    yield from exposure.broken(obj)
+    yield from access_limits.broken(obj)
     if obj["kind"] == "NetworkPolicy":
         yield from network_policies.broken(obj)
     if obj["kind"] == autoscalers.KIND:

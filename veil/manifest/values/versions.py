@@ -1,5 +1,4 @@
-"""Parses ranges of versions as people write them for packages: ``^1.2``, ``~1.2.3``, ``1.x``, ``>=1.2 <3``, ``1.2 - 1.9``, ``a ||
-b``.
+"""Parses ranges of versions: ``^1.2``, ``~1.2.3``, ``1.x``, ``>=1.2 <3``, ``1.2 - 1.9``, ``a || b``.
 
 A pre-release is in a range only if that part of the range names one.
 """

@@ -1,7 +1,8 @@
 """Computes how long a member is suspected before this one declares it dead.
 
 Lifeguard (Dadgar et al., 2017, section IV.B): it starts at the longest and shrinks, logarithmically, with each independent
-accuser, to the shortest. A member that sees failures nobody else sees is probably the one that is ill.
+accuser, to the shortest. A member that sees failures nobody else sees is probably the one that is ill. The figures are in
+:mod:`veil.mesh.swim.preset`.
 """
 
 import math

@@ -1,5 +1,4 @@
-"""The registry lets some accounts look into this node: its operator, the viewers of a namespace that is here, the holders of a
-role.
+"""Serves the API to accounts that may only look into this node: its operator, a namespace's viewers, holders of a role.
 
 Each guest has a socket of its own to the API, in this node's directory, so that whatever serves them can ask for nothing
 that they may not see. Rights are looked up in the registry's present state at each object.

@@ -1,4 +1,4 @@
-"""Counts the rounds that this node answers for other organisations, and estimates what each can know of it by now.
+"""Estimates what each other organisation can know of this node's free memory, from the rounds that the node has answered.
 
 The node cannot see what a party made of a round. So it assumes the worst party of the leakage meter, and an unchanged load.
 """

@@ -1,6 +1,4 @@
-"""The node checks that its operator's account can pay for transactions: without them it neither says where it is nor places
-anything.
-"""
+"""Checks that the operator's account can pay for the transactions by which the node publishes its address and placements."""
 
 from veil import metrics
 from veil.chain.endpoints.failover import Endpoints

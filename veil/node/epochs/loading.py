@@ -1,5 +1,4 @@
-"""The node makes a key epoch into working parts: it fetches them by the digests that the chain names, verifies them, and as a
-member adds its share.
+"""Loads a key epoch: fetches and verifies the parts that the chain names, and adds this node's share if it has one.
 
 Evaluation keys are tens of megabytes: only members of the committee fetch them, and keep them on disk.
 A share is used by the journal that took it and by no other (:mod:`veil.node.epochs.share_ownership`): a member that lost its

@@ -1,5 +1,4 @@
-"""The node notes what happens on the chain as Kubernetes' Events: disputes, key epochs, the policy, and its operator's own
-transactions.
+"""Reports disputes, key epochs, policy changes and the operator's own transactions as Kubernetes' Events.
 
 They are notes for people, as those of Instances are (:mod:`veil.node.instances.events`). A node that was away for a while notes
 what happened meanwhile, as far back as such notes are kept.

@@ -5,9 +5,9 @@ only describes what it has: the node runs its loops, serves its protocols and re
 capability: name its package beside ``sites`` in the import contracts of pyproject.toml. :mod:`veil.node.scaling.capability` is
 an example.
 
-A protocol also needs its readers in :mod:`veil.access.table`, a condition its line in docs/reference/conditions.md, and a source
-for the API its routes in :mod:`veil.api.routes`. The node refuses to start if two loops or two conditions have one name, or if
-two capabilities claim one protocol. It calls ``close`` after the API has closed.
+A protocol also needs its messages in :mod:`veil.wire.peers` and its readers in :mod:`veil.access.table`, a condition its line in
+docs/reference/conditions.md, and a source for the API its routes in :mod:`veil.api.routes`. The node refuses to start if two
+loops or two conditions have one name, or if two capabilities claim one protocol. It calls ``close`` after the API has closed.
 """
 
 from collections import Counter

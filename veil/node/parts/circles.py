@@ -1,4 +1,4 @@
-"""A few parts need a part that is made after them. They reach it through :class:`Circles`, and in no other way."""
+"""Resolves circular dependencies: a part reaches one that is made after it through :class:`Circles`, and in no other way."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""These parts take part in placement rounds, run what the node wins, and rid the node of it again."""
+"""These parts take part in placement rounds, run the replicas that the node wins, and drain it."""
 
 from dataclasses import dataclass, replace
 from functools import partial

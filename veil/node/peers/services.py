@@ -1,5 +1,4 @@
-"""The node asks home nodes where its Instances find the others of their namespaces, and tells the process that carries their
-connections.
+"""Asks home nodes where the services of this node's Instances run, and passes that to the process that carries connections.
 
 Home nodes know already which replicas are ready, and on which nodes: winners renew there. A node that runs an Instance of a
 namespace may ask, and is given a ticket with the answer. What was heard last holds while nobody answers. A node that has a

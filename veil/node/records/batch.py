@@ -1,5 +1,4 @@
-"""A home node looks at all objects that it is in charge of at the same moment, so that what it writes shares a
-transaction. One after the other, each would wait for a block of its own."""
+"""A home node looks at all of its objects at once, so that their writes share a transaction instead of waiting a block each."""
 
 import asyncio
 import logging

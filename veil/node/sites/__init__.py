@@ -1,3 +1,1 @@
-"""Sites are host names under which clients from outside reach services at this node; here are their plan, status and
-certificates.
-"""
+"""Plans the web sites that this node serves to outside clients, shows their status, and gets their certificates."""

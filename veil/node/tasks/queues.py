@@ -1,4 +1,4 @@
-"""Gives waiting runs the lowest slot that has room, in the order of their arrival."""
+"""Queues the Pods and Jobs of a TaskPool in the order of their arrival, and gives each the lowest slot that has room."""
 
 import logging
 from collections import OrderedDict

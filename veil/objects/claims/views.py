@@ -1,4 +1,4 @@
-"""Shows a PersistentVolumeClaim as Kubernetes does: where it is, what it waits for, and how its copies fare."""
+"""Shows a PersistentVolumeClaim as Kubernetes does: where it is, what it waits for, and how its backups fare."""
 
 from functools import lru_cache
 

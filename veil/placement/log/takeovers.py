@@ -1,4 +1,4 @@
-"""Decides which replica may take over which place. Coordinator, committee members, the node and auditors go by the same rules.
+"""Decides when a new replica may take the room that another one left on its node. All roles go by these rules.
 
 A takeover asks nobody about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
 nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not.

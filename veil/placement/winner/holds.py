@@ -1,4 +1,4 @@
-"""A winner holds a group's places beyond one reservation, for as long as their coordinator asks and ``hold_s`` at most.
+"""Prolongs this node's reservations for a group of replicas while their coordinator asks, for ``hold_s`` at most.
 
 A held place is a reservation in the journal. Each request moves its end to at most ``reserve_s`` from now, so a place whose
 coordinator is gone ends as soon as any reservation does, and listening for a lease is still enough to hear of every binding.

@@ -1,4 +1,4 @@
-"""Carries many renewals in one message, and what is answered to each (:class:`veil.wire.placement.rounds.Renew`)."""
+"""Defines the batch of lease renewals (:class:`veil.wire.placement.rounds.Renew`) that a node sends, and the replies."""
 
 from typing import Annotated
 

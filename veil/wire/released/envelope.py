@@ -1,4 +1,4 @@
-"""In the released envelope, a Workload's steering is among its labels, and its runtime class is in its node selector."""
+"""Defines the envelope of releases up to 0.3.0, which has steering among its labels and the runtime class in its selector."""
 
 from collections.abc import Mapping
 from typing import Annotated, Protocol

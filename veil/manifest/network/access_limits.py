@@ -1,4 +1,4 @@
-"""Lists the annotations and classes that are harmless on an object that opens a port, and refuses the others. Pure.
+"""Refuses the annotations and classes that may ask for a limit on access to a port, which Veil would not enforce. Pure.
 
 Elsewhere an annotation or a class keeps a site private, or asks for a login. Veil would serve the site to everybody, and no list
 of such controllers is ever complete. Only writes are checked: an object that is stored is served as before.
