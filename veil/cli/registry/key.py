@@ -298,14 +298,15 @@ def _epochs_of_node(connection: NodeConnection) -> list[dict[str, Any]]:
 
 
 @key.command(short_help="show an epoch's committee and circuits")
-@click.argument("epoch", type=click.IntRange(1))
+@click.argument("epoch", type=click.IntRange(1), required=False)
 @output_option
 @directory_option
-def show(epoch: int, output: str, directory: Path) -> None:
-    """Show an epoch's committee, threshold and circuits. The node in --dir must have fetched the epoch for these details.
+def show(epoch: int | None, output: str, directory: Path) -> None:
+    """Show the committee, threshold and circuits of EPOCH, or of the active one. The node in --dir must have fetched it.
 
-    organisationsToDecrypt is the fewest organisations that can read everything together. decisionsAllowed is the least of all
-    limits on the epoch's decisions. Only a member of the committee counts them, and shows decisionsLeft.
+    organisationsToDecrypt is the fewest organisations that can read everything together: 1 if a single dealer made the keys.
+    decisionsAllowed is the least of all limits on the epoch's decisions. Only a member of the committee counts them, and shows
+    decisionsLeft.
     """
 
     async def read() -> dict[str, Any]:
@@ -313,7 +314,7 @@ def show(epoch: int, output: str, directory: Path) -> None:
         from veil.wire.dealers import check_dealers
 
         async with registry_read(directory, None) as (chain, projection):
-            found, members = state_of(projection, epoch), projection.members()
+            found, members = state_of(projection, epoch or _active_epoch(projection)), projection.members()
             epoch_here = fetched_epoch(directory, found.digest)
             promised = _promised(epoch_here, projection, directory) if epoch_here is not None else {}
         if epoch_here is None:
@@ -333,6 +334,15 @@ def show(epoch: int, output: str, directory: Path) -> None:
         print_fields(fields)
         if fields["state"] != "Retired":
             warn_of_open_marks(fields)
+
+
+def _active_epoch(projection: "Projection") -> int:
+    """Raises NotFound."""
+    from veil.errors import NotFound
+
+    if (row := projection.active_epoch()) is None:
+        raise NotFound("the cluster has no active key epoch", hint="name one of those that `veil key list` shows")
+    return row.epoch
 
 
 def _promised(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> dict[str, int]:

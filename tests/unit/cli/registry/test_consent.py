@@ -107,6 +107,14 @@ def test_key_show_has_the_promises(site: Site, capsys: pytest.CaptureFixture[str
     assert [shown[name] for name in ("organisationsToDecrypt", "decisionsAllowed", "decisionsLeft")] == [2, 512, 512], "no pads"
 
 
+def test_key_show_without_a_number_shows_the_active_epoch(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
+    assert (site.key("show"), "no active key epoch" in capsys.readouterr().err) == (1, True)
+    site.publish(1, joint=True)
+    site.publish(2, joint=False)
+    assert site.key("show") == 0
+    assert json.loads(capsys.readouterr().out).items() >= {"epoch": 1, "state": "Active"}.items()
+
+
 def test_an_epoch_that_this_node_has_not_accepted_is_not_activated(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
     site.publish(1, joint=False, accepted=True)
     site.publish(2, joint=False)
