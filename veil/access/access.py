@@ -9,7 +9,8 @@ from veil.store.projection import Projection
 from veil.types import Address, NamespaceId, Obj, PeerId, metadata_of, namespace_object_id
 from veil.wire.objects import KINDS, namespace_id
 
-_HINT = "ask one of the namespace's home nodes (homePeers), or ask its owner for the right to view it"
+_ASK_A_HOME = "ask one of the namespace's home nodes (homePeers)"
+_OR_VIEW = ", or ask its owner for the right to view it"
 
 
 class Access:
@@ -55,8 +56,9 @@ class Access:
         """Raises Forbidden where it may tell nothing."""
         if not self.told(request, peer, namespace):
             content = next(iter(REQUESTS[request]))
-            readers = [str(party) for party in Party if READERS[content][party] is Extent.ALL]
-            raise Forbidden(f"{content} are for {' and '.join(readers)} of the namespace", hint=_HINT)
+            readers = [party for party in Party if READERS[content][party] is Extent.ALL]
+            hint = _ASK_A_HOME + (_OR_VIEW if Party.VIEWER in readers else "")
+            raise Forbidden(f"{content} are for {' and '.join(readers)} of the namespace", hint=hint)
 
     def is_own(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """Whether the namespace belongs to the operator of ``peer``."""

@@ -28,7 +28,10 @@ _REASON = bytes.fromhex("08c379a0")
 _READ_AGAIN = "another writer changed it first: read it again, then repeat your change"
 _ASK = "sign with the account that may do this, or ask its owner"
 _LIST = "see `veil organisation list`"
-_GRANT = "ask its owner (see `veil describe namespace`) to run `veil namespace rights grant NAMESPACE ACCOUNT edit request`"
+_GRANT = (
+    "only its owner (see `veil describe namespace`) changes the namespace itself and its rights; "
+    "to write objects in it, ask the owner to run `veil namespace rights grant NAMESPACE ACCOUNT edit request`"
+)
 
 
 ROLES = ("DEFAULT_ADMIN_ROLE", "NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN", "REQUESTER")

@@ -4,7 +4,10 @@ from contextlib import suppress
 
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import NAMESPACES, Resource
-from veil.errors import NotFound, VeilError, did_you_mean
+from veil.errors import Forbidden, NotFound, VeilError, did_you_mean
+
+NAMED_MAX = 3
+"""How many other namespaces a hint names."""
 
 
 class ObjectMissing(NotFound):
@@ -26,10 +29,20 @@ class ObjectMissing(NotFound):
     def better_hint(self) -> str:
         """Returns the hint with the nearest name. Only this method asks the node: commands expect most of these errors."""
         with suppress(VeilError), BlockingClient(self._config) as client:  # the first client may belong to another thread
-            if names := [name for kind in self._kinds for name in _names(client, kind, self._namespace)]:
-                return did_you_mean(self._name, names) + self.hint
-            return missing_namespace(client, self._namespace) or self.hint
+            names = [name for kind in self._kinds for name in _names(client, kind, self._namespace)]
+            if not names and (missing := missing_namespace(client, self._namespace)):
+                return missing
+            others = ", ".join(self._other_namespaces(client)[:NAMED_MAX])
+            return did_you_mean(self._name, names) + (f"that name exists in namespace {others}; " if others else "") + self.hint
         return self.hint
+
+    def _other_namespaces(self, client: BlockingClient) -> list[str]:
+        """Returns the namespaces that have the name; none if the user may not list all of them."""
+        with suppress(Forbidden):
+            kinds, named = self._kinds if self._namespace else (), f"metadata.name={self._name}"
+            found = [one for kind in kinds for one in client.list(kind, "", fields=named)["items"]]
+            return sorted({one["metadata"]["namespace"] for one in found} - {self._namespace})
+        return []
 
 
 def missing_namespace(client: BlockingClient, namespace: str) -> str:

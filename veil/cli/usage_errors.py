@@ -6,6 +6,7 @@ from difflib import get_close_matches
 import click
 from click.exceptions import NoSuchCommand
 
+from veil.cli.connection import is_bare_name
 from veil.errors import ConfigInvalid
 
 _OF_KUBECTL = {
@@ -23,18 +24,36 @@ def explained(error: click.UsageError) -> ConfigInvalid:
     see = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
     if isinstance(error, NoSuchCommand) and error.ctx:
         return no_such_command(error.ctx, error.command_name)
-    if isinstance(error, click.NoSuchOption) and error.ctx and error.ctx.command.name == "exec":
-        see = f"put `--` before a command that has options: `veil exec NAME -- COMMAND {error.option_name}`; {see}"
+    advice = _advice(error, error.ctx) if error.ctx else ""
+    return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=f"{advice}; {see}" if advice else see)
+
+
+def _advice(error: click.UsageError, context: click.Context) -> str:
+    """Returns what to type instead, for the slips that have one answer."""
+    if isinstance(error, click.NoSuchOption):
+        if context.command.name == "exec":
+            return f"put `--` before a command that has options: `veil exec NAME -- COMMAND {error.option_name}`"
+        if isinstance(context.command, click.Group):
+            return f"a command's options follow it: `{context.command_path} COMMAND {error.option_name} …`"
     if isinstance(error, click.MissingParameter) and error.param and error.param.envvar:
-        see = f"give {error.param.opts[-1]} or set {error.param.envvar}; {see}"
-    return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=see)
+        return f"give {error.param.opts[-1]} or set {error.param.envvar}"
+    if error.message.startswith("Got unexpected extra argument"):
+        if any("--filename" in one.opts for one in context.command.params):
+            return f"name files with -f: `{context.command_path} -f FILE`"
+        if any(_is_kind(value) for value in context.params.values()):
+            return "write the object as one word: KIND/NAME"
+    return ""
+
+
+def _is_kind(value: object) -> bool:
+    return isinstance(value, str) and not is_bare_name((value,)) and value.isalpha()
 
 
 def no_such_command(context: click.Context, name: str) -> ConfigInvalid:
     """Returns the error for a command that the group of ``context`` lacks. The hint names the commands that may be meant."""
     path = context.command_path
     names = context.command.list_commands(context) if isinstance(context.command, click.Group) else []
-    meant = [_OF_KUBECTL[name]] if context.parent is None and name in _OF_KUBECTL else []
+    meant = [_OF_KUBECTL[name], f"kubectl {name}"] if context.parent is None and name in _OF_KUBECTL else []
     meant += [found for found in _paths(context) if found.endswith(f" {name}")]
     meant = meant or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
     question = f"did you mean {' or '.join(f'`{one}`' for one in meant)}? " if meant else ""

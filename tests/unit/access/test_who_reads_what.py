@@ -11,6 +11,7 @@ from tests.unit.access.api_paths import BY_OBJECT, answers, paths, routes
 from tests.unit.access.questions import ask, open_some, questions
 from tests.unit.access.whole_node import Whole, whole_node
 from tests.unit.surface.wire import wire
+from veil.access.access import Access
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Extent, Party, reads
 from veil.api.discovery import documents
 from veil.api.drafts import PATH as DRAFTS
@@ -19,7 +20,7 @@ from veil.chain.records import Right
 from veil.errors import Forbidden, MeshUnavailable
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import KINDS as ANCHORED
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id, object_id
 
 OF_THE_MESH = {request for request in REQUESTS if request.startswith("/veil/")}
 """Answered by its own process, which lets members alone in (tests/integration/mesh)."""
@@ -86,6 +87,14 @@ async def test_tasks_need_a_home_node_whose_operator_may_write_workloads(whole: 
     for name, right, may in (("home node", Right.EDIT, False), ("home node", Right.WRITE, True), ("viewer", Right.ALL, False)):
         whole.grant(whole.peers[name], right)
         assert slots.node.is_home(whole.peers[name].peer, key) is may
+
+
+async def test_a_refusal_offers_the_right_to_view_only_where_that_helps(whole: Whole) -> None:
+    access, member = Access(whole.node.state.projection), whole.peers["committee member"].peer
+    for request, helps in (("logs-open/1", True), ("exec-open/1", False)):
+        with pytest.raises(Forbidden) as refused:
+            access.check(request, member, namespace_id("default"))
+        assert ("the right to view" in refused.value.hint) is helps
 
 
 async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 NAMED_MAX = 5
 """How many instances the text of one diagnosis names; `-o json` names all."""
 
+MEND_FIRST = "Further replicas wait for those that do not run. Mend these, or go back with `veil rollout undo`."
+
 
 class Diagnosis(NamedTuple):
     """Says why ``subjects`` (names of one kind) are as they are. ``notes`` are public facts about the surroundings."""
@@ -79,7 +81,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
-        diagnoses.sort(key=lambda one: one.cause in (Cause.WELL, Cause.IN_PROGRESS))  # what needs the user comes first
+        diagnoses.sort(key=_needs_the_user, reverse=True)
         click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
 
 
@@ -166,7 +168,14 @@ def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
     if not grouped and not own:
         main = {entry.get("reason"): entry for entry in reversed(conditions) if entry["type"] in ("Placed", "Available")}
         own = list(reversed(main.values())) or [{"type": "Placed"}]
-    return [_diagnosis("Workload", workload, entry["type"], entry) for entry in own] + list(grouped.values())
+    found = [_diagnosis("Workload", workload, entry["type"], entry) for entry in own]
+    if all(one.condition != "Placed" for one in grouped.values()) and any(map(_needs_the_user, grouped.values())):
+        found = [one._replace(todo=MEND_FIRST) if one.reason == "Placing" else one for one in found]
+    return found + list(grouped.values())
+
+
+def _needs_the_user(diagnosis: Diagnosis) -> bool:
+    return diagnosis.cause not in (Cause.WELL, Cause.IN_PROGRESS)
 
 
 def _of_trial(trial: Obj) -> list[Diagnosis]:

@@ -30,7 +30,8 @@ async def cluster_report(directory: Path) -> Obj:
     answers = members_answers(directory) if read_answers(directory) else None
     has_node, has_chain = (directory / ENV_FILE).exists(), ChainFiles(directory).genesis.exists()
     if not (has_node or has_chain):
-        raise ConfigInvalid(f"there is no node in {directory}", hint="name it with --dir, or run `veil found` or `veil join`")
+        hint = "name it with --dir, or run `veil found` or `veil join`; `veil dev status` shows a development cluster"
+        raise ConfigInvalid(f"there is no node in {directory}", hint=hint)
     terms = ConsentFiles(directory).membership()
     report = empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
     parts = [("chain", add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node

@@ -58,9 +58,10 @@ def logs(
 ) -> None:
     """Print the logs of an instance, of all replicas of a workload, or of the instances that -l selects.
 
-    The command shows the last run's standard output, then its standard error. --tail counts each stream. --timestamps and
-    --since use the time of arrival, to half a second. The node keeps five files of 10 MiB for this run and five for --previous,
-    until the Instance is removed. Of a flood it keeps the last 20 MiB each half second.
+    The command shows the last run's standard output, then its standard error. Just after a restart that is nothing: use
+    --previous. --tail counts each stream. --timestamps and --since use the time of arrival, to half a second. The node keeps five
+    files of 10 MiB for this run and five for --previous, until the Instance is removed. Of a flood it keeps the last 20 MiB each
+    half second.
 
     On a member that is a Kubernetes cluster, standard output and standard error are one stream, and a log ends with its pod, so
     a move loses it.

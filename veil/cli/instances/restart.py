@@ -20,7 +20,20 @@ def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: s
     from veil.client.requests import subresource
 
     where = connection.namespace(namespace)
+    names = [_instance_named(word) for word in instances]
     with connection.client() as client:
-        for name in instances:
+        for name in names:
             client.send(subresource(INSTANCES, name, "restart", where))
             click.echo(f"{INSTANCES.singular}/{name} is restarting")
+
+
+def _instance_named(word: str) -> str:
+    """Returns the name in ``NAME``, ``instance/NAME`` or ``pod/NAME``. Raises ConfigInvalid."""
+    from veil.client.kinds import INSTANCES, PODS, find
+    from veil.errors import ConfigInvalid
+
+    kind, slash, name = word.rpartition("/")
+    if slash and find(kind) not in (INSTANCES, PODS):
+        hint = f"`veil rollout restart workload/{name}` replaces all instances of a workload"
+        raise ConfigInvalid(f"{word} is not an instance", hint=hint)
+    return name

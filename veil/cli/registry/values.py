@@ -23,7 +23,8 @@ class _Address(click.ParamType["Address"]):
         from veil.types import Address
 
         if not is_address(value):
-            self.fail(f"{value!r} is not an account: 0x and 40 hexadecimal digits", param, ctx)
+            found_in = "`veil get nodes -o yaml` has each node's as `operator`"
+            self.fail(f"{value!r} is not an account: 0x and 40 hexadecimal digits; {found_in}", param, ctx)
         return Address(to_checksum_address(value))
 
 

@@ -14,6 +14,7 @@ from tests.unit.cli.invocation import Veil
 from veil.cli.diagnosis import why
 from veil.cli.diagnosis.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
 from veil.cli.diagnosis.why import (
+    MEND_FIRST,
     data_notes,
     label_notes,
     leave_notes,
@@ -152,6 +153,13 @@ def test_a_workload_tells_instances_of_one_reason_together_and_leaves_out_what_i
         ("NoNodeFits", ("hello-1-0", "hello-1-1")),
         ("NoCandidates", ("hello-1-3",)),
     ]
+
+
+@pytest.mark.parametrize(("reason", "todo"), [("CrashLoopBackOff", MEND_FIRST), ("ContainerCreating", "")])
+def test_a_rollout_behind_a_broken_replica_is_not_told_to_wait(reason: str, todo: str) -> None:
+    first = an_instance("hello-2-0", node="n1", conditions=[condition("Placed", "Appended", "True"), condition("Ready", reason)])
+    workload = a_workload() | {"status": {"conditions": [condition("Placed", "Placing")]}}
+    assert [(one.reason, one.todo) for one in of_workload(workload, [first])] == [("Placing", todo), (reason, "")]
 
 
 def test_work_that_has_failed_is_told_once_and_work_that_is_done_is_well() -> None:
