@@ -1,11 +1,14 @@
 """How commands find the object that a person names, and what they say when it is missing."""
 
+import asyncio
 import json
 
 import pytest
 
-from tests.doubles.api import FakeNode, an_instance
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
+from veil.cli.connection import NodeConnection
+from veil.cli.instances.pick_instance import running_instance
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.types import Digest
 from veil.wire.policy import ClusterPolicy, shown, write_policy
@@ -45,6 +48,22 @@ async def test_some_commands_need_the_kind_and_say_so(veil: Veil, line: str) -> 
 @pytest.mark.usefixtures("hello")
 async def test_exec_takes_a_workload_s_name(veil: Veil) -> None:
     assert "no instance of hello runs" in (await veil("exec", "hello", "--", "sh")).err
+
+
+@pytest.mark.parametrize("target", ["db-0", "pod/db-0"])
+async def test_a_pod_of_a_statefulset_is_found_by_its_number(veil: Veil, served: FakeNode, target: str) -> None:
+    served.store.put(a_workload("db", ordered=True))
+    served.store.put(an_instance("db-3-0"))
+    assert "Instance db-3-0" in (await veil("why", target)).out
+    assert "db-3-0 has no log yet" in (await veil("logs", target)).err
+    assert (await veil("restart", target)).out == "instance.veil.dev/db-3-0 is restarting\n"
+    assert await asyncio.to_thread(running_instance, NodeConnection(None, ""), target, "default") == "db-3-0"
+
+
+async def test_a_workloads_name_comes_before_that_of_a_pod(veil: Veil, served: FakeNode) -> None:
+    for one in (a_workload("db", ordered=True), an_instance("db-3-0"), a_workload("db-0"), an_instance("db-0-1-0")):
+        served.store.put(one)
+    assert "db-0-1-0 has no log yet" in (await veil("logs", "db-0")).err
 
 
 @pytest.mark.parametrize(

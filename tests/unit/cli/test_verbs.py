@@ -219,7 +219,8 @@ async def test_who_may_not_read_logs_is_told_who_gives_the_right(veil: Veil, ser
     assert "has no instance yet" in (await veil("logs", "wl/hello")).err
     workload = served.store.get("Workload", "default", "hello")
     served.store.put({**workload, "status": withheld_status(workload, "2026-01-01T00:00:00Z")})
-    assert "`veil namespace rights grant default ACCOUNT view`" in (await veil("logs", "wl/hello")).err.replace("\n", " ")
+    said = (await veil("logs", "wl/hello")).err.replace("\n", " ")
+    assert "`veil namespace rights grant default ACCOUNT view --dir NODE_DIR`" in said
 
 
 async def test_a_replica_without_a_log_does_not_hide_the_others(veil: Veil, served: FakeNode, hello: Path) -> None:

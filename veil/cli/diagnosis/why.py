@@ -15,6 +15,7 @@ from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
 from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.diagnosis.platforms import image_notes, program_notes
 from veil.cli.examples import examples
+from veil.cli.instances.pick_instance import instance_called
 from veil.cli.output import dump
 from veil.manifest.values.conditions import StatusCondition, conditions_of, find_condition
 from veil.types import Obj
@@ -122,7 +123,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
-    if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
+    if resource != WORKLOADS and (instance := instance_called(client, name, where)):
         return of_instance(instance)
     workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None and target == "keys":

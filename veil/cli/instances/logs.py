@@ -10,6 +10,7 @@ import click
 from veil.cli import completion_words
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
 from veil.cli.examples import examples
+from veil.cli.instances.pick_instance import instance_called
 from veil.cli.output import print_error
 from veil.errors import VeilError
 from veil.manifest.values.conditions import conditions_of
@@ -109,9 +110,9 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
         resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS):
         raise ConfigInvalid(f"{resource.plural} have no logs", hint="`veil logs INSTANCE` or `veil logs workload/NAME`")
-    if resource != WORKLOADS and client.find(INSTANCES, name, where):
-        return [name]
-    if slash and resource != WORKLOADS:
+    if resource != WORKLOADS and (instance := instance_called(client, name, where)):
+        return [instance["metadata"]["name"]]
+    if slash and resource == INSTANCES:  # a single Pod is a workload
         raise ObjectMissing(client, name, where, INSTANCES)
     listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
     if listed:
@@ -122,7 +123,7 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     if any(one["reason"] == "Withheld" for one in conditions_of(workload)):
         raise Forbidden(
             f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",
-            hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view`",
+            hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view --dir NODE_DIR`",
         )
     raise NotFound(f"the workload {name} has no instance yet", hint=f"`veil describe wl/{name}` shows why")
 

@@ -4,6 +4,20 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from veil.cli.connection import NodeConnection
+    from veil.client.blocking import BlockingClient
+    from veil.types import Obj
+
+
+def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":
+    """Returns the instance of that name, or the one that a StatefulSet's pod such as db-0 is. A workload's name comes first."""
+    from veil.client.kinds import INSTANCES, PODS, WORKLOADS
+
+    if instance := client.find(INSTANCES, name, where):
+        return instance
+    if name.rpartition("-")[2].isdecimal() and not client.find(WORKLOADS, name, where):
+        pod = client.find(PODS, name, where)
+        return pod and client.find(INSTANCES, pod["metadata"]["name"], where)
+    return None
 
 
 def running_instance(connection: "NodeConnection", target: str, where: str) -> str:
@@ -21,11 +35,11 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
     if resource and resource.kind not in ("Instance", "Pod") and not resource.is_workload:
         raise ConfigInvalid(f"{target} runs nothing", hint="name an instance or a workload")
     with connection.client() as client:
-        if resource and resource.kind in ("Instance", "Pod"):
+        if resource == INSTANCES:
             client.get(INSTANCES, name, where)
             return str(name)
-        if resource is None and client.find(INSTANCES, name, where):
-            return name
+        if (resource is None or resource.kind == "Pod") and (instance := instance_called(client, name, where)):
+            return str(instance["metadata"]["name"])
         items = client.list(INSTANCES, where, labels=f"{LABEL_WORKLOAD}={name}")["items"]
         if not items and client.find(WORKLOADS, name, where) is None:
             raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)

@@ -4,6 +4,7 @@ import click
 
 from veil.cli import completion_words
 from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.instances.pick_instance import instance_called
 
 
 @click.command()
@@ -22,7 +23,8 @@ def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: s
     where = connection.namespace(namespace)
     names = [_instance_named(word) for word in instances]
     with connection.client() as client:
-        for name in names:
+        for given in names:
+            name = instance["metadata"]["name"] if (instance := instance_called(client, given, where)) else given
             client.send(subresource(INSTANCES, name, "restart", where))
             click.echo(f"{INSTANCES.singular}/{name} is restarting")
 
