@@ -529,7 +529,7 @@ class Verbs:
         if kind.resource.namespaced and self._store.find("Namespace", "", namespace) is None:
             raise NotFound(
                 f'namespaces "{namespace}" not found',
-                hint="apply a Namespace of that name first; its spec.homePeers says which nodes keep what is in it",
+                hint=f"create it first: `kubectl create namespace {namespace}`, or apply a Namespace of that name",
             )
 
     def _now(self) -> str:

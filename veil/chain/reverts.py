@@ -30,7 +30,7 @@ _ASK = "sign with the account that may do this, or ask its owner"
 _LIST = "see `veil organisation list`"
 _GRANT = (
     "only its owner (see `veil describe namespace`) changes the namespace itself and its rights; "
-    "to write objects in it, ask the owner to run `veil namespace rights grant NAMESPACE ACCOUNT edit request`"
+    "to write objects in it, ask the owner to run `veil namespace rights grant NAMESPACE ACCOUNT edit request --dir NODE_DIR`"
 )
 
 

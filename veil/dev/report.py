@@ -141,7 +141,8 @@ def parties(*, public_template: bool, winners: Iterable[str], threshold: int, co
     table.add_row("home nodes, viewers", "the whole workload, with its logs", "")
     table.caption = (
         "No party saw what another node has free. A node can have several roles: each node of a new development cluster "
-        f"is in the committee, and {threshold} of them together could decrypt every figure."
+        f"is in the committee, and {threshold} of them together could decrypt every figure. "
+        "So could the one dealer that made its keys."
     )
     return table
 

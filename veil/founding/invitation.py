@@ -1,4 +1,7 @@
-"""Writes and reads an invitation, the one line that a joiner gets by mail. Its ticket signs one request, and can do no more."""
+"""Writes and reads an invitation, the one line that a joiner gets by mail. Its ticket signs one request, and can do no more.
+
+`veil invite --expires` says how long it lasts, within the limit of contracts/src/Invitations.sol.
+"""
 
 import base64
 import re

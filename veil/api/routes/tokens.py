@@ -12,7 +12,7 @@ from veil.api.routes.replies import reply
 from veil.api.routes.requests import message_in
 from veil.client.kinds import RBAC_GROUP
 from veil.client.sign_in import TOKENS, TokenWish
-from veil.errors import Forbidden, InvalidInput, NotFound
+from veil.errors import Forbidden, InvalidInput, NotFound, did_you_mean
 from veil.signin.tokens import IssuedToken, IssuedTokens
 
 
@@ -49,9 +49,11 @@ class TokenRoutes:
     async def _revoke(self, request: web.Request) -> web.Response:
         _refuse_dry_run(request)
         name = request.match_info["name"]
-        record = next((one for one in self._revocable(request) if one.name == name), None)
-        if record is None:
-            raise NotFound(f"there is no token {name} that you may revoke", hint="`veil token list` shows their names")
+        revocable = {one.name: one for one in self._revocable(request)}
+        if (record := revocable.get(name)) is None:
+            meant = " or ".join(one for one in revocable if one.rpartition("-")[0] == name)
+            hint = f"did you mean {meant}? " if meant else did_you_mean(name, revocable)
+            raise NotFound(f"there is no token {name} that you may revoke", hint=f"{hint}`veil token list` shows their names")
         await self._tokens.revoke(record)
         return reply(record.shown())
 

@@ -28,7 +28,8 @@ def apart_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     """Yields each strict rule that keeps replicas apart, and over how many regions or nodes it can spread them."""
     matching = [_labels(node) for node in _active(nodes) if selects_node(placement, _labels(node))]
     domains = {"Region": len({labels.get(_REGION_LABEL, "") for labels in matching}), "Node": len(matching)}
-    for rule in (rule for rule in placement.get("apart") or () if not rule.get("preferred")):
+    rules = [*([{"by": "Node"}] if placement.get("antiAffinity") else []), *(placement.get("apart") or ())]
+    for rule in (rule for rule in rules if not rule.get("preferred")):
         noun, skew, count = rule["by"].lower(), rule.get("maxSkew", 0), domains.get(rule["by"])
         allows = f"at most {skew} more than the emptiest" if skew else "at most one replica"
         there = "" if count is None else f", and the matching nodes make {count} {noun}{'' if count == 1 else 's'}"

@@ -2,6 +2,7 @@
 
 Elsewhere an annotation or a class keeps a site private, or asks for a login. Veil would serve the site to everybody, and no list
 of such controllers is ever complete. Only writes are checked: an object that is stored is served as before.
+:mod:`veil.manifest.network.ingresses` judges the annotations of the controllers that it knows.
 """
 
 import ipaddress

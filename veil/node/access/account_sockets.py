@@ -60,7 +60,7 @@ class Guests:
         if not self._has_rights(account):
             raise Forbidden(
                 f"{account} has no rights here: it does not operate this node, may view no namespace and holds no role",
-                hint="a namespace's owner can grant access: `veil namespace rights grant NAMESPACE ACCOUNT view`",
+                hint="a namespace's owner can grant access: `veil namespace rights grant NAMESPACE ACCOUNT view --dir NODE_DIR`",
             )
 
     async def _open(self, account: Address) -> Path:

@@ -5,7 +5,7 @@ from typing import Any
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.doubles.trials import counted
 from tests.unit.cli.invocation import Veil
-from veil.cli.diagnosis.rule_notes import affinity_notes
+from veil.cli.diagnosis.rule_notes import affinity_notes, apart_notes
 from veil.placement.rules.apart import REGION_LABEL
 from veil.types import Obj
 
@@ -69,3 +69,9 @@ async def test_a_trial_is_a_question_and_no_fault(veil: Veil, served: FakeNode) 
     assert ["none-fits" in out for out in said] == [False, False, True]
     assert "a place for 1 of 2 replicas" in said[2]
     assert "Veil retries" not in said[2]
+
+
+def test_anti_affinity_is_named_as_a_rule() -> None:
+    assert list(apart_notes({"antiAffinity": True}, [a_node()])) == [
+        "each node may have at most one replica, and the matching nodes make 1 node"
+    ]

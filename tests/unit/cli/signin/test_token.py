@@ -69,6 +69,7 @@ async def test_a_token_is_listed_without_its_secret_and_revoked(veil: Veil, serv
     assert (await veil("token", "list")).out.split()[-5:-1] == [f"token:{made['name']}", "edit", "(all)", "local"]
     assert made["name"] in (tmp_path / "access.log").read_text()
     assert "not its name" in (await veil("token", "revoke", token)).err
+    assert f"did you mean {made['name']}?" in (await veil("token", "revoke", made["name"].rpartition("-")[0])).err
     assert (await veil("token", "revoke", made["name"])).code == 0
     for ended in (token, "veil-session-unknown"):
         assert "was revoked" in (await veil(*using(served.socket, ended), "get", "workloads")).err

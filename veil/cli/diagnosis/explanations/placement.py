@@ -8,7 +8,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "NoNodeFits": (
         Cause.NONE_FITS,
         "No candidate has room for it, or has what it needs on the machine: a free port, a directory, an NFS mount or the "
-        "host network. Another organisation's node accepts a claim only if it has the label veil.dev/ask-freely.",
+        "host network. Another organisation's node accepts a claim only if it has the label veil.dev/ask-freely. With "
+        "anti-affinity, a node that has a replica takes no other.",
         "Ask for less, make room, or add a node. Veil retries when a replica ends or a node joins, and otherwise about once an "
         "hour, because each try costs decryptions.",
     ),
@@ -148,8 +149,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         Cause.WITHHELD,
         "Only home nodes of the namespace, and nodes whose operator may view it, get its status. This node is neither, or no "
         "home node has answered yet. The workload may be healthy.",
-        "Ask a home node, or ask the namespace's owner to run `veil namespace rights grant NAMESPACE ACCOUNT view` for this "
-        "node's operator.",
+        "Ask a home node, or ask the namespace's owner to run "
+        "`veil namespace rights grant NAMESPACE ACCOUNT view --dir NODE_DIR` for this node's operator.",
     ),
 }
 
