@@ -15,7 +15,7 @@ from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
 from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.diagnosis.platforms import image_notes, program_notes
 from veil.cli.examples import examples
-from veil.cli.instances.pick_instance import instance_called
+from veil.cli.instance_names import instance_called
 from veil.cli.output import dump
 from veil.manifest.values.conditions import StatusCondition, conditions_of, find_condition
 from veil.types import Obj

@@ -10,7 +10,7 @@ import click
 from veil.cli import completion_words
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
 from veil.cli.examples import examples
-from veil.cli.instances.pick_instance import instance_called
+from veil.cli.instance_names import instance_called
 from veil.cli.output import print_error
 from veil.errors import VeilError
 from veil.manifest.values.conditions import conditions_of

@@ -2,22 +2,10 @@
 
 from typing import TYPE_CHECKING
 
+from veil.cli.instance_names import instance_called
+
 if TYPE_CHECKING:
     from veil.cli.connection import NodeConnection
-    from veil.client.blocking import BlockingClient
-    from veil.types import Obj
-
-
-def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":
-    """Returns the instance of that name, or the one that a StatefulSet's pod such as db-0 is. A workload's name comes first."""
-    from veil.client.kinds import INSTANCES, PODS, WORKLOADS
-
-    if instance := client.find(INSTANCES, name, where):
-        return instance
-    if name.rpartition("-")[2].isdecimal() and not client.find(WORKLOADS, name, where):
-        pod = client.find(PODS, name, where)
-        return pod and client.find(INSTANCES, pod["metadata"]["name"], where)
-    return None
 
 
 def running_instance(connection: "NodeConnection", target: str, where: str) -> str:

@@ -4,7 +4,7 @@ import click
 
 from veil.cli import completion_words
 from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.instances.pick_instance import instance_called
+from veil.cli.instance_names import instance_called
 
 
 @click.command()

@@ -1,0 +1,19 @@
+"""Finds an instance by its own name, or by the name that kubectl's users know it by."""
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.types import Obj
+
+
+def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":
+    """Returns the instance of that name, or the one that a StatefulSet's pod such as db-0 is. A workload's name comes first."""
+    from veil.client.kinds import INSTANCES, PODS, WORKLOADS
+
+    if instance := client.find(INSTANCES, name, where):
+        return instance
+    if name.rpartition("-")[2].isdecimal() and not client.find(WORKLOADS, name, where):
+        pod = client.find(PODS, name, where)
+        return pod and client.find(INSTANCES, pod["metadata"]["name"], where)
+    return None
