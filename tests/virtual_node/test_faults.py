@@ -6,9 +6,10 @@ from dataclasses import dataclass
 import pytest
 
 from bench.virtual_node.clusters import STAY, SYSTEM, ClusterPair, a_pod
-from tests.kubernetes.stories.waiting import throughout, until
+from tests.kubernetes.stories.waiting import DEADLINE_S, throughout, until
 from tests.virtual_node.looks import processes_with
 from veil.client.kinds import WORKLOADS
+from veil.node.instances.once import UNDOUBTED_MAX_S
 from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RETRY_S
 from veil.virtual_node.pods.status import holds
 
@@ -81,10 +82,12 @@ def test_pods_outlive_the_api_servers_absence(clusters: ClusterPair, running: Ru
 
 
 def test_the_pods_of_a_lost_host_fail_and_never_run_again(clusters: ClusterPair, namespace: str, running: Running) -> None:
+    """The host coordinates half of the shards. If the Pod's uid falls into one of these, no coordinator misses the host."""
     clusters.machines.cut_power("partner")
     try:
         for name in POLICIES:
-            assert holds(clusters.wait_pod(namespace, name, "Failed"), "DisruptionTarget")
+            failed = clusters.wait_pod(namespace, name, "Failed", deadline_s=DEADLINE_S + UNDOUBTED_MAX_S)
+            assert holds(failed, "DisruptionTarget")
     finally:
         clusters.machines.start("partner")
     clusters.apply(namespace, a_pod("successor"))
