@@ -1,10 +1,9 @@
 """Veil as its users install it: from its wheel, with pip, into a fresh environment of each Python that is here.
 
-Prints what each step took. Seconds depend on the registry and on what else the machine does, so seconds of computing are held.
+Prints what each step took. Seconds depend on the machine, so their causes are held: the size, and what has to be compiled.
 """
 
 import os
-import resource
 import shutil
 import subprocess
 import sys
@@ -17,10 +16,17 @@ ROOT = Path(__file__).parents[2]
 PYTHONS = ("3.11", "3.12", "3.13")
 NODE_MB, MEMBER_MB = 400, 1100
 """At most, without and with what evaluates."""
-COMPUTING_S = 60
-"""At most for one step: pip's own work, and compiling what comes as source."""
+COMPILED = {"fastecdsa"}
+"""The one dependency for which the manual asks for a compiler."""
 
-NEEDS_CONCRETE = "tests/unit/fhe/circuits/test_scores.py"
+NEED_THE_EVALUATOR = (
+    "ceremony/joint",
+    "fhe/circuits/test_scores.py",
+    "fhe/joint/test_epoch.py",
+    "fhe/joint/test_run.py",
+    "node/renewal",
+)
+"""Unit tests that evaluate or deal keys."""
 TOOLS = ("hatchling", "hypothesis", "looptime", "pytest", "pytest-asyncio", "pytest-timeout")
 
 pytestmark = pytest.mark.timeout(1800)
@@ -53,20 +59,19 @@ class Environment:
         return done.stdout + done.stderr
 
     def timed(self, what: str, most_mb: int, program: str, *arguments: str | Path) -> None:
-        began_s, computed_s = time.monotonic(), _computed_s()
+        began_s = time.monotonic()
         self.run(program, *arguments)
-        took_s, computed_s = time.monotonic() - began_s, _computed_s() - computed_s
+        took_s = time.monotonic() - began_s
         files = [path.lstat() for path in self.directory.rglob("*")]
         size_mb = sum(file.st_blocks * 512 for file in files) >> 20
-        print(f"\n{self.directory.name}: {what} in {took_s:.0f} s ({computed_s:.0f} s of computing), {size_mb} MB", flush=True)
+        print(f"\n{self.directory.name}: {what} in {took_s:.0f} s, {size_mb} MB", flush=True)
         assert size_mb <= most_mb
-        assert computed_s <= COMPUTING_S
+        assert self.compiled() <= COMPILED
 
-
-def _computed_s() -> float:
-    """By all processes that this one has started and that have ended."""
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
+    def compiled(self) -> set[str]:
+        """The packages that pip built here: a published wheel is tagged `manylinux`, never `linux`."""
+        wheels = self.directory.glob("lib/*/site-packages/*.dist-info/WHEEL")
+        return {wheel.parent.name.partition("-")[0] for wheel in wheels if "-linux_" in wheel.read_text()}
 
 
 @pytest.fixture(scope="session")
@@ -116,4 +121,5 @@ def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> No
     tests = [
         f"tests/unit/{part}" for part in ("agent", "api", "ceremony", "fhe", "node", "objects", "placement", "runtime", "store")
     ]
-    print(environment.run("python", "-m", "pytest", "-q", "--ignore", NEEDS_CONCRETE, *tests, cwd=ROOT)[-300:])
+    ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]
+    print(environment.run("python", "-m", "pytest", "-q", *ignored, *tests, cwd=ROOT)[-300:])
