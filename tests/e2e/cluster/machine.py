@@ -3,9 +3,9 @@
 Processes are found by the cluster's directory in their command line, which nobody else has; what they started belongs to them.
 """
 
-import signal
 import threading
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -77,16 +77,25 @@ def _cgroup_of(node: Path) -> str:
     return next((line.partition("=/")[2] for line in lines if line.startswith("VEIL_CGROUP_PARENT=")), "veil-none")
 
 
+def _freeze(directory: Path) -> set[psutil.Process]:
+    """Stops all of the cluster's processes, also those that begin while the others are being listed."""
+    frozen: set[psutil.Process] = set()
+    while found := set(processes_of(directory)) - frozen:
+        for process in found:
+            with suppress(psutil.NoSuchProcess):
+                process.suspend()
+        frozen |= found
+    return frozen
+
+
 def cut_power(directory: Path) -> None:
     """Kill every process at once and take away what a reboot takes away; files stay as they are in that moment."""
     sockets = [Path(file.read_text().removeprefix("unix://")) for file in directory.glob(_BUNDLES)]
-    killed = processes_of(directory)
+    killed = _freeze(directory)
     assert killed, f"nothing runs in {directory}: this cuts nobody's power"
     for process in killed:
-        try:
-            process.send_signal(signal.SIGKILL)
-        except psutil.NoSuchProcess:
-            continue
+        with suppress(psutil.NoSuchProcess):
+            process.kill()
     _, left = psutil.wait_procs(killed, timeout=GONE_DEADLINE_S)
     assert not [one for one in left if one.is_running() and one.status() != psutil.STATUS_ZOMBIE], f"do not die: {left}"
     assert not processes_of(directory), "somebody started something meanwhile"
