@@ -19,14 +19,16 @@ CONTROLLER = "dask_kubernetes.operator.controller"
 PART = 100_000
 
 # Each worker makes one part, and adds up both: so it fetches the other part from the other worker.
+# A part is an array, because Dask takes seconds to serialise a list number by number.
 CLIENT = f"""
 import json
+from array import array
 from distributed import Client
 
 with Client("tcp://localhost:8786", timeout=120) as client:
     client.wait_for_workers(2, timeout=180)
     workers = sorted(client.nthreads())
-    parts = [client.submit(list, range(at * {PART}, (at + 1) * {PART}), workers=[one]) for at, one in enumerate(workers)]
+    parts = [client.submit(array, "q", range(at * {PART}, (at + 1) * {PART}), workers=[one]) for at, one in enumerate(workers)]
     sums = {{one: client.submit(lambda a, b: sum(a + b), *parts, workers=[one], pure=False).result(90) for one in workers}}
     fetched = client.run(lambda dask_worker: [one["who"] for one in dask_worker.transfer_incoming_log])
 print(json.dumps([sums, fetched]))
