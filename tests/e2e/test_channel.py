@@ -49,6 +49,10 @@ def running(cluster: Cluster) -> int:
     return sum(one.get("status", {}).get("phase") == "Running" for one in cluster.get("instances"))
 
 
+def containers(cluster: Cluster) -> set[str]:
+    return {one for found in cluster.all_containers().values() for one in found}
+
+
 @pytest.mark.e2e
 @pytest.mark.skipif("VEIL_TEST_CHANNEL" not in os.environ, reason="it has a slow chain of its own: `make test-channel`")
 def test_workloads_run_before_the_next_block_and_stay_when_the_channel_goes(slow: Cluster, manifest: Callable[..., Path]) -> None:
@@ -59,12 +63,12 @@ def test_workloads_run_before_the_next_block_and_stay_when_the_channel_goes(slow
     eventually(lambda: running(slow) == 3, what="three replicas run")
     assert time.monotonic() - began_s < BLOCK_S
     slow.veil("scale", "workload/web", "--replicas", "2")
-    eventually(lambda: running(slow) == 2, what="two are left")
-    containers = {one for found in slow.all_containers().values() for one in found}
+    eventually(lambda: running(slow) == len(containers(slow)) == 2, what="two are left")
+    before = containers(slow)
     administer(slow, "policy", "set", "--channel", "none")
     eventually(
         lambda: slow.get("workload", "web")["metadata"]["generation"] % 2 == 1,
         timeout_s=10 * BLOCK_S,
         what="the chain, which gives odd generations, has the workload",
     )
-    assert {one for found in slow.all_containers().values() for one in found} == containers, "what runs is left alone"
+    assert containers(slow) == before, "what runs is left alone"
