@@ -122,4 +122,4 @@ def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> No
         f"tests/unit/{part}" for part in ("agent", "api", "ceremony", "fhe", "node", "objects", "placement", "runtime", "store")
     ]
     ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]
-    print(environment.run("python", "-m", "pytest", "-q", *ignored, *tests, cwd=ROOT)[-300:])
+    print(environment.run("python", "-m", "pytest", "-q", "--disable-warnings", *ignored, *tests, cwd=ROOT)[-300:])

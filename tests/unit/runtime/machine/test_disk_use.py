@@ -63,19 +63,24 @@ def deep(root: Path, levels: int, *, beside: bool) -> None:
     os.close(handle)
 
 
+def open_directories() -> int:
+    """Files do not count: the collector may close those of earlier tests at any time."""
+    return sum(one.is_dir() for one in Path("/proc/self/fd").iterdir())
+
+
 def test_nothing_hides_below_a_path_that_is_too_long(tmp_path: Path) -> None:
     deep(tmp_path / "tree", 3000, beside=False)
-    opened = len(os.listdir("/proc/self/fd"))
+    opened = open_directories()
     assert 200_000 <= tree_bytes(tmp_path / "tree") < UNCOUNTABLE
     remove_tree(tmp_path / "tree")
     assert not (tmp_path / "tree").exists()
-    assert len(os.listdir("/proc/self/fd")) == opened
+    assert open_directories() == opened
     remove_tree(tmp_path / "tree")
 
 
 def test_what_cannot_be_counted_is_too_much(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     deep(tmp_path / "tree", 30, beside=True)
-    opened = len(os.listdir("/proc/self/fd"))
+    opened = open_directories()
     assert tree_bytes(tmp_path / "tree") < UNCOUNTABLE
     monkeypatch.setattr(disk_use, "ENTRIES_MAX", 10)
     assert tree_bytes(tmp_path / "tree") == UNCOUNTABLE
@@ -83,7 +88,7 @@ def test_what_cannot_be_counted_is_too_much(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setattr(disk_use, "OPEN_MAX", 4)
     monkeypatch.setattr(disk_use, "_entries", lambda handle: sorted(entries(handle), key=lambda one: one[0] == "d"))
     assert tree_bytes(tmp_path / "tree") == UNCOUNTABLE
-    assert len(os.listdir("/proc/self/fd")) == opened
+    assert open_directories() == opened
 
 
 entries = disk_use._entries
