@@ -134,7 +134,8 @@ class Space:
         """Both see it, and read what all of its replicas say."""
         for node in (self.owner, self.friend):
             self.veil(node, "rollout", "status", "workload/greeter", "--timeout", PATIENCE)
-            assert sorted(self.instances(node).values()) == list(NODES), node
+            shown = self.instances(node)
+            assert sorted(shown.values()) == list(NODES), f"{node} shows {shown}, and then\n{self.veil(node, 'get', 'instances')}"
             eventually(lambda node=node: self._is_said(node, says), what=f"{node} reads {says!r} of all in {self.name}")
 
     def _is_said(self, node: str, says: str) -> bool:
