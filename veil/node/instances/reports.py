@@ -336,10 +336,15 @@ class InstanceReports:
         elif live is not None and not observed_of(live).has_ended:
             self._release_once(live)
 
-    def drop_unheard(self, coordinates: Callable[[ObjectId], bool], hears: Callable[[ObjectId], bool]) -> None:
+    def drop_unheard(
+        self,
+        coordinates: Callable[[ObjectId], bool],
+        hears: Callable[[ObjectId], bool],
+        viewed: Callable[[ReplicaKey], bool] = lambda key: False,
+    ) -> None:
         """Drops replicas of other coordinators that no node asks for or reports, and shows none as running that
         was silent for a lease. ``hears``: whether winners renew here. What was shown before this node started has a few
-        renewals to be heard in."""
+        renewals to be heard in. ``viewed``: whether a home node lists it for this viewer, which hears only of changes."""
         now_s, known = self._clock.monotonic_s(), {}
         unshown = {(of, one) for of, said in self._said.items() for one in said}
         unplaced: set[ObjectId] = set()
@@ -354,7 +359,7 @@ class InstanceReports:
             if coordinates(of):
                 if silent_s > self._lease_s and self._is_stranded(of, obj):
                     self._show_lost(obj, of)
-            elif silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]):
+            elif silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]) and not viewed(_replica(of, one)):
                 self._store.delete("Instance", *key)
                 self._note(of, one, None)
             elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}) and not self._is_final(of, obj):

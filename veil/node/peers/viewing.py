@@ -21,8 +21,9 @@ from veil.objects.contents import Contents
 from veil.store.envelopes import envelope_of
 from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
-from veil.types import Digest, Generation, NamespaceId, ObjectId, PeerId, Secret, namespace_of
+from veil.types import Digest, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, Secret, namespace_of
 from veil.wire.codec import decode, encode, sha256
+from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope
 from veil.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
 
@@ -55,6 +56,8 @@ class _Seen:
     life: bytes = b""
     """The name of the namespace's life in which the keys were asked for."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
+    leaves: set[Digest] = field(default_factory=set, compare=False)
+    """The placements among ``replicas`` that have had an Instance here."""
 
 
 class Viewing:
@@ -89,6 +92,11 @@ class Viewing:
         of them.
         """
         return namespace_of(object_id) in self._seen and bool(self._seen[namespace_of(object_id)].pages)
+
+    def lists(self, key: ReplicaKey) -> bool:
+        """True if the last answer of a home node has this replica."""
+        seen = self._seen.get(namespace_of(key.object_id))
+        return seen is not None and key in seen.replicas
 
     async def sync(self) -> None:
         """Asks for every namespace that this node may view and is no home of, and forgets what it may not view any more."""
@@ -166,9 +174,21 @@ class Viewing:
                 self._reports.gone(of, Generation(generation), replica)
         for workload in (one for _, answer in now.pages.values() for one in answer.workloads or ()):
             of = ObjectId(workload.object_id)
-            for one in workload.replicas:
-                if (of, one.generation, one.replica) in now.replicas:
-                    self._reports.report(of, Generation(one.generation), one.replica, one.status, one.bound)
+            listed = {ReplicaKey(of, Generation(one.generation), one.replica): one for one in workload.replicas}
+            now.leaves |= self._report(of, {key: one for key, one in listed.items() if key in now.replicas}, before.leaves)
+
+    def _report(self, of: ObjectId, listed: dict[ReplicaKey, ViewedReplica], known: set[Digest]) -> set[Digest]:
+        """Shows a workload's replicas, and returns the placements that have had an Instance here, as ``known`` had before.
+
+        Winners also report to a viewer that is a stand-in. A home node that lags must not bring back what they have ended.
+        """
+        leaves = {key: leaf_hash(one.bound.leaf) for key, one in listed.items() if one.bound is not None}
+        shown = self._reports.said_of(of)
+        ended = {key for key, leaf in leaves.items() if leaf in known and key[1:] not in shown}
+        for key, one in listed.items():
+            if key not in ended:
+                self._reports.report(*key, one.status, one.bound)
+        return {leaves[key] for key in ended | (leaves.keys() & self._reports.places_of(of))}
 
     def _workloads(self, namespace: NamespaceId) -> Workloads:
         rows = (row for row in self._projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) == namespace)

@@ -1,10 +1,13 @@
 """Viewers of sealed content: a node whose operator may view shows what home nodes show; nobody else's does."""
 
+import asyncio
 from typing import Any
 
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.unit.node.instances.bindings import FIRST
+from tests.unit.node.instances.reported import bound, no
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR, World
 from veil.chain.records import Right
 from veil.errors import MeshUnavailable
@@ -15,6 +18,7 @@ from veil.node.instances.reports import InstanceReports
 from veil.node.peers.viewing import VIEW, Viewing
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
+from veil.placement.settings import LAN
 from veil.store.rows import NodeRow
 from veil.types import Address, Generation, Obj, ObjectId, PeerId
 from veil.wire.codec import decode, encode
@@ -172,6 +176,40 @@ async def test_a_node_that_coordinates_no_more_shows_what_the_home_node_does(sce
     scene.far.coordinates = False
     await scene.far.viewing.sync()
     assert scene.far.instances[0][1]["phase"] == "Running"
+
+
+async def test_an_old_replica_stays_for_as_long_as_the_home_node_lists_it(scene: Scene) -> None:
+    scene.grant(Right.VIEW)
+    await scene.world.workload(generation=2)
+    await scene.far.look()
+    await asyncio.sleep(LAN.lease_s + 1)
+    await scene.far.look()
+    scene.far.reports.drop_unheard(no, no, scene.far.viewing.lists)
+    assert scene.far.instances == scene.home.instances != []
+
+
+async def test_a_home_node_that_lags_does_not_bring_back_what_its_winner_has_ended(scene: Scene) -> None:
+    scene.grant(Right.VIEW)
+    scene.home.reports.report(HELLO, FIRST, 0, RUNNING, bound(scene.home.identity.peer_id))
+    await scene.far.look()
+    scene.far.reports.gone(HELLO, FIRST, 0)
+    for status in (InstanceStatus(phase="Pending"), RUNNING):
+        scene.home.reports.report(HELLO, FIRST, 1, status, None)
+        await scene.far.look()
+        assert list(dict(scene.far.instances)) == ["hello-1-1"]
+    scene.home.reports.report(HELLO, FIRST, 0, RUNNING, bound(scene.far.identity.peer_id))
+    await scene.far.look()
+    assert list(dict(scene.far.instances)) == ["hello-1-0", "hello-1-1"], "another node has won it"
+
+
+async def test_a_replica_that_was_listed_before_its_workload_arrived_has_not_ended(scene: Scene) -> None:
+    scene.grant(Right.VIEW)
+    scene.home.reports.report(HELLO, FIRST, 0, RUNNING, bound(scene.home.identity.peer_id))
+    await scene.far.viewing.sync()
+    assert scene.far.instances == []
+    scene.home.reports.report(HELLO, FIRST, 1, RUNNING, None)
+    await scene.far.look()
+    assert list(dict(scene.far.instances)) == ["hello-1-0", "hello-1-1"]
 
 
 async def test_while_no_home_node_answers_what_was_shown_stays(scene: Scene) -> None:
