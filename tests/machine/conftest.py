@@ -36,9 +36,9 @@ def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.T
     return report
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="session", autouse=True)
 def booted() -> Iterator[Member]:
-    """The guest runs beside a cluster."""
+    """The guest runs beside a cluster. Each test gets it first, so that a failure to join has the journal too."""
     lay_cable()
     with ExitStack() as stack:
         member, steps = Member(Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-machine-")))), Steps()
