@@ -230,9 +230,16 @@ class Sender:
         return next((receipt for receipt in receipts if receipt is not None), None)
 
     async def _read_receipts(self, hashes: Sequence[bytes]) -> list[RpcReceipt | Exception | None]:
+        """Returns the receipts up to the endpoint's head.
+
+        geth serves a receipt a moment before its head moves. Until then, calls and estimates see the state before it.
+        """
+
         async def read(rpc: Rpc) -> list[RpcReceipt | Exception | None]:
-            answers = await rpc.batch([("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes])
-            return [answer.optional(RpcReceipt) for answer in answers]
+            asked = (("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes)
+            *answers, newest = await rpc.batch([*asked, ("eth_blockNumber", [])])
+            head, receipts = int(newest.value(str), 16), (answer.optional(RpcReceipt) for answer in answers)
+            return [one if one is not None and int(one.block_number, 16) <= head else None for one in receipts]
 
         return await reach(self.endpoints, read)
 

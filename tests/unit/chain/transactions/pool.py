@@ -49,6 +49,8 @@ class GethPool:
     halted: bool = False
     estimate: int = 21_000
     block: int = 0
+    head_lag: int = 0
+    """The head is so many blocks behind the receipts."""
     spent_wei: int = 0
     kept: dict[int, Pooled] = field(default_factory=dict)
     mined: list[Pooled] = field(default_factory=list)
@@ -90,8 +92,10 @@ class GethPool:
             case "eth_getTransactionReceipt":
                 receipt = {"transactionHash": params[0], "blockNumber": "0x1", "gasUsed": "0x5208", "status": "0x1", "logs": []}
                 return receipt if any(one.hash == params[0] for one in self.mined) else None
+        head = max(self.block - self.head_lag, 0)
         return {
-            "eth_getBlockByNumber": {"number": hex(self.block), "gasLimit": hex(30_000_000), "baseFeePerGas": hex(self.base_fee)},
+            "eth_blockNumber": head,
+            "eth_getBlockByNumber": {"number": hex(head), "gasLimit": hex(30_000_000), "baseFeePerGas": hex(self.base_fee)},
             "eth_maxPriorityFeePerGas": self.tip,
             "eth_gasPrice": self.base_fee + self.tip,
             "eth_estimateGas": self.estimate,

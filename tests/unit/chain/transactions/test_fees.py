@@ -67,6 +67,16 @@ def mined(pool: GethPool) -> list[bytes]:
     return [one.data for one in pool.mined]
 
 
+async def test_a_transaction_counts_as_mined_once_the_next_one_can_build_on_it(pool: GethPool, start: Start) -> None:
+    sending = await sent(start(), b"a")
+    await asyncio.sleep(BLOCK_S - 1)
+    pool.head_lag = 1
+    await asyncio.sleep(BLOCK_S)
+    assert (mined(pool), sending.done()) == ([b"a"], False)
+    await sending
+    assert {one.nonce for one in pool.offered} == {0}, "it must not run twice"
+
+
 async def test_an_endpoint_does_not_set_the_price(pool: GethPool, start: Start) -> None:
     pool.tip = 10**6 * GWEI
     with pytest.raises(Refused, match=r"could cost 27\.3 ether .* VEIL_CHAIN_FEE_MAX allows 0\.273"):
