@@ -66,6 +66,8 @@ class Geth:
         self._command = [str(PROGRAM), "--dev", "--datadir", str(directory), "--cache", "64", "--ipcdisable"]
         self._inside = inside
         self._process: subprocess.Popen[bytes] | None = None
+        self._transfers: set[int] = set()
+        """The nonces of unfinished transfers. geth counts one a moment after it has accepted it, and may hand it out twice."""
 
     def start(self) -> None:
         self._log.parent.mkdir(parents=True, exist_ok=True)
@@ -111,11 +113,15 @@ class Geth:
     async def fund(self, address: str, ether: int = 1000) -> None:
         (rich,) = await self.ask("eth_accounts")
         before = await self.ask("eth_getBalance", address, "latest")
-        await self.ask("eth_sendTransaction", {"from": rich, "to": address, "value": hex(ether * WEI_PER_ETHER)})
+        nonce = int(await self.ask("eth_getTransactionCount", rich, "pending"), 16)
+        self._transfers.add(nonce := max(nonce, max(self._transfers, default=-1) + 1))
+        transfer = {"from": rich, "to": address, "value": hex(ether * WEI_PER_ETHER), "nonce": hex(nonce)}
+        await self.ask("eth_sendTransaction", transfer)
         async with asyncio.timeout(PATIENCE_S):
             while await self.ask("eth_getBalance", address, "latest") == before:
                 await asyncio.sleep(POLL_S)
         await self.until_its_pool_knows()
+        self._transfers.remove(nonce)
 
     async def until_its_pool_knows(self) -> None:
         """The pool learns of a block a moment after `latest` does, and at the latest before geth mines the next one."""
