@@ -55,7 +55,7 @@ class Environment:
         done = subprocess.run(
             [self.bin / program, *arguments], cwd=cwd or self.directory, env=clean, capture_output=True, text=True, check=False
         )
-        assert done.returncode == code, done.stdout[-2000:] + done.stderr[-4000:]
+        assert done.returncode == code, done.stdout + done.stderr
         return done.stdout + done.stderr
 
     def timed(self, what: str, most_mb: int, program: str, *arguments: str | Path) -> None:

@@ -125,6 +125,7 @@ def test_a_watch_reports_the_same_of_each_pod(cluster: Kubernetes, veil: Kubectl
             reached = {name: one["phase"] for name, one in theirs.items()}
             if (ours, reached) == (theirs, phases) or time.monotonic() > deadline_s:
                 break
-        assert (ours, reached) == (theirs, phases)
+        differing = {name: {"ours": ours.get(name), "theirs": one} for name, one in theirs.items() if ours.get(name) != one}
+        assert (ours, reached) == (theirs, phases), json.dumps(differing)
     finally:
         cluster.kubectl("delete", "namespace", NAMESPACE, "--wait=false")
