@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -122,4 +123,6 @@ def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> No
         f"tests/unit/{part}" for part in ("agent", "api", "ceremony", "fhe", "node", "objects", "placement", "runtime", "store")
     ]
     ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]
-    print(environment.run("python", "-m", "pytest", "-q", "--disable-warnings", *ignored, *tests, cwd=ROOT)[-300:])
+    with tempfile.TemporaryDirectory() as short:  # pytest's own choice would leave no room for the paths of sockets
+        options = ("-q", "--disable-warnings", f"--basetemp={short}", *ignored)
+        print(environment.run("python", "-m", "pytest", *options, *tests, cwd=ROOT)[-300:])
