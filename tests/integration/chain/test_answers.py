@@ -5,7 +5,7 @@ import json
 import os
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from typing import Any
 
 import pytest
@@ -195,4 +195,33 @@ async def test_calls_that_all_fail_for_themselves_shorten_no_batch(message: str)
         with pytest.raises(RpcRefused, match=message):
             (await rpc.batch([("eth_call", [])] * 4))[3].value(str)
         assert len(requests) == 1
+        await rpc.close()
+
+
+@pytest.mark.parametrize("is_batch", [False, True])
+@pytest.mark.parametrize(
+    ("block", "message", "refused", "tries"),
+    [
+        ("latest", "BlockOutOfRangeError", 0, 1),
+        ("latest", "BlockOutOfRangeError", 2, 3),
+        ("latest", "BlockOutOfRangeError", 99, module.LATEST_TRIES_MAX),
+        ("latest", "execution reverted", 1, 1),
+        ("0x1", "BlockOutOfRangeError", 1, 1),
+    ],
+)
+async def test_only_the_latest_state_is_retried(block: str, message: str, refused: int, tries: int, is_batch: bool) -> None:
+    def run(call: Any) -> Any:
+        if call["method"] == "eth_call" and len(requests) <= refused:
+            return {"id": call["id"], "error": {"code": -32602, "message": message}}
+        return {"id": call["id"], "result": len(requests)}
+
+    async with server(lambda asked: (200, json.dumps(list(map(run, asked)) if is_batch else run(asked)), {})) as (url, requests):
+        rpc = Rpc(url)
+        with pytest.raises(RpcRefused, match=message) if refused >= tries else nullcontext():
+            if is_batch:
+                answers = await rpc.batch([("eth_call", [{}, block]), ("eth_blockNumber", [])])
+                assert [one.value(int) for one in answers] == [tries, tries], "both answers are of the same request"
+            else:
+                assert await rpc.call(int, "eth_call", {}, block) == tries
+        assert len(requests) == tries
         await rpc.close()

@@ -4,15 +4,17 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.doubles.ports import free_port
 from tests.doubles.waiting import ENOUGH_S
+from tests.integration.chain.liar import Answer, liar
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import find_anvil
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.governance.deploy import BLOCK_GAS_MIN, Governance, deploy_governed
+from veil.chain.endpoints.rpc import LATEST_TRIES_MAX, Rpc
+from veil.chain.governance.deploy import BLOCK_GAS_MIN, Governance, check_chain, deploy_governed, sending
 from veil.chain.governance.upgrades import status
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid
@@ -92,3 +94,15 @@ async def test_what_a_chain_lacks_is_named(tmp_path: Path, arguments: tuple[str,
         rpc = Rpc(url)
         assert int(await rpc.call(str, "eth_getTransactionCount", who, "latest"), 16) == 0
         await rpc.close()
+
+
+async def test_a_missing_state_is_not_taken_for_an_old_fork(tmp_path: Path) -> None:
+    errors = [{"code": -32602, "message": "BlockOutOfRangeError"}] * LATEST_TRIES_MAX
+
+    def twist(method: str, params: list[Any], answer: Answer) -> Answer:
+        is_refused = method == "eth_call" and params[0]["data"] != "0x00" and errors
+        return {"id": answer["id"], "error": errors.pop()} if is_refused else answer
+
+    async with anvil(tmp_path) as upstream, liar(upstream, twist) as url, sending([url], LocalSigner.generate()) as sender:
+        await check_chain(sender.endpoints)
+    assert not errors

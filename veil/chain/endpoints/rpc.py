@@ -40,6 +40,9 @@ logger = logging.getLogger(__name__)
 BATCH_MAX = 256
 """How many calls one request holds at most."""
 
+LATEST_TRIES_MAX = 4
+"""How often the latest state is asked for. An endpoint that keeps no older one loses it when a block arrives during the call."""
+
 REST_FIRST_S = 1.0
 """How long an endpoint that is asked too often is left alone, when it does not say how long. Each further time doubles it."""
 
@@ -164,19 +167,36 @@ class Rpc:
         return (await self._answer(method, params)).optional(kind)
 
     async def _answer(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
+        for _ in range(LATEST_TRIES_MAX):
+            answer = await self._alone(method, params)
+            if not _lost_latest((method, params), answer):
+                break
+        return answer
+
+    async def _alone(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
         found = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
         if isinstance(found, list):
             raise ChainUnavailable(f"{self.name}: several answers to one call", hint=NO_ENDPOINT_HINT)
         return RpcAnswer(self.name, found, method)
 
     async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
-        """Makes several calls in one request; each answer is read on its own, as one may fail without the others."""
+        """Makes several calls in one request; each answer is read on its own, as one may fail without the others.
+
+        If one lost the latest state, all are made again: callers compare the answers with each other.
+        """
+        for _ in range(LATEST_TRIES_MAX):
+            answers = await self._in_chunks(calls)
+            if not any(map(_lost_latest, calls, answers)):
+                break
+        return answers
+
+    async def _in_chunks(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
         answers: list[RpcAnswer] = []
         while len(answers) < len(calls):
             chunk = calls[len(answers) : len(answers) + self._at_once]
             try:
                 if self._batch_max == 1:
-                    answers += await asyncio.gather(*(self._answer(*call) for call in chunk))
+                    answers += await asyncio.gather(*(self._alone(*call) for call in chunk))
                 else:
                     answers += await self._together(chunk[: self._batch_max])
             except AskedTooOften:
@@ -277,6 +297,11 @@ class Rpc:
             return response.status, response.headers, await response.read()
 
 
+def _lost_latest(call: Call, answer: "RpcAnswer") -> bool:
+    _, params = call
+    return answer.is_behind and "latest" in params
+
+
 def _is_loopback(host: str) -> bool:
     try:
         return ip_address(host).is_loopback
@@ -291,6 +316,11 @@ class RpcAnswer:
         self._endpoint = endpoint
         self._response = response
         self._method = method
+
+    @property
+    def is_behind(self) -> bool:
+        """True if the endpoint refused because it lacks a block or its state."""
+        return self._response.error is not None and refusals.is_behind(self._response.error.message)
 
     def value(self, kind: type[T]) -> T:
         """Returns the result. Raises RpcRefused or, when it has another form (or is null), ChainUnavailable."""

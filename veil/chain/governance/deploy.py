@@ -181,6 +181,8 @@ def _runs(answer: RpcAnswer) -> bool:
     try:
         answer.optional(str)
     except RpcRefused:
+        if answer.is_behind:
+            raise
         return False
     return True
 
