@@ -6,7 +6,8 @@ from pathlib import Path
 
 import click
 
-DEFAULT_DIR = Path("~/.veil/dev")
+from veil.dev.layout import DEFAULT_DIR, Layout
+
 NODES_MAX = 360
 """With more nodes, the ports of their sites would overlap."""
 
@@ -44,7 +45,6 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
     If ~/.veil/config is missing or belongs to a stopped development cluster, it points to the new cluster afterwards.
     """
     from veil.dev.down import down as take_down
-    from veil.dev.layout import Layout
     from veil.dev.needed import check_machine, check_memory
     from veil.dev.steps import Steps
     from veil.dev.up import DevPlan
@@ -63,7 +63,6 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
 def down(directory: Path) -> None:
     """Remove the cluster: its containers, mounts, processes and files."""
     from veil.dev.down import down as take_down
-    from veil.dev.layout import Layout
     from veil.dev.steps import Steps
 
     take_down(Layout(directory.expanduser().resolve()), Steps())
@@ -77,7 +76,6 @@ def stop(node: str, directory: Path) -> None:
 
     With NODE, stop only that node and its containers. The kubeconfig leads to the first node.
     """
-    from veil.dev.layout import Layout
     from veil.dev.steps import Steps
     from veil.dev.stop import stop as stop_cluster
     from veil.dev.stop import stop_node
@@ -105,7 +103,6 @@ def start(node: str, output: str, directory: Path) -> None:
     A stop forgets exit codes: a finished replica runs once more under restartPolicy: OnFailure, and shows ContainerLost under
     Never. A crash or a power cut can cost the chain its last six seconds.
     """
-    from veil.dev.layout import Layout
     from veil.dev.start import start as start_cluster
     from veil.dev.status import status_of
     from veil.dev.steps import Steps
@@ -121,7 +118,6 @@ def start(node: str, output: str, directory: Path) -> None:
 @_directory
 def status(output: str, directory: Path) -> None:
     """Show which parts run, with their process IDs, sockets and addresses."""
-    from veil.dev.layout import Layout
     from veil.dev.status import show, status_of
 
     state = status_of(Layout(directory.expanduser().resolve()))
@@ -137,7 +133,6 @@ def status(output: str, directory: Path) -> None:
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
     """Show a workload's placements on the chain, what was sent, and what each party saw."""
-    from veil.dev.layout import Layout
     from veil.dev.report import report as make_report
 
     asyncio.run(make_report(Layout(directory.expanduser().resolve()), namespace, workload))

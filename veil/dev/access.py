@@ -31,10 +31,10 @@ def give_access(layout: Layout, node: Path, steps: Steps) -> None:
         new.replace(default)  # at once: another cluster may begin or end in this moment
         steps.note(f"{DEFAULT} now points to this cluster, so `veil` uses it in every terminal")
         if other:
-            back = f"veil dev stop --dir {layout.root} && veil dev start --dir {other.root}"
+            back = f"{layout.command('stop')} && {other.command('start')}"
             steps.note(f"to go back to the stopped cluster in {other.root}: {back}")
         else:
-            steps.note(f"`veil dev down --dir {layout.root}` removes that link with the cluster")
+            steps.note(f"`{layout.command('down')}` removes that link with the cluster")
 
 
 def _cluster_of(default: Path) -> Layout | None:

@@ -8,6 +8,7 @@ alone.
 import fcntl
 import json
 import os
+import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
@@ -16,6 +17,7 @@ from pathlib import Path
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 
+DEFAULT_DIR = Path("~/.veil/dev")
 SOCKET_PATH_MAX_BYTES = 107
 """What Linux takes for a unix socket's path."""
 
@@ -91,6 +93,11 @@ class Layout:
     def containerd(self, name: str) -> Path:
         return self.node(name) / "containerd"
 
+    def command(self, words: str) -> str:
+        """Returns the command line that does ``words`` to this cluster. Without --dir, advice would hit the default one."""
+        is_default = self.root == DEFAULT_DIR.expanduser().resolve()
+        return shlex.join(["veil", "dev", *words.split(), *(() if is_default else ("--dir", str(self.root)))])
+
     def check(self, nodes: int) -> None:
         """Raises LimitExceeded when the sockets of so many nodes, or of 99, could not be bound below ``root``."""
         longest = len(str(self.root / _LONGEST_SOCKET.format(max(nodes, 99))).encode())
@@ -118,7 +125,9 @@ class Layout:
         """What was started here. Raises NotFound, ConfigInvalid."""
         record = self.load()
         if record is None:
-            raise NotFound(f"no cluster in {self.root}", hint="start one with `veil dev up`, or name its directory with --dir")
+            raise NotFound(
+                f"no cluster in {self.root}", hint=f"start one with `{self.command('up')}`, or name its directory with --dir"
+            )
         return record
 
     @contextmanager

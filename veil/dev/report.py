@@ -34,13 +34,13 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     """Prints the placement log, what was sent, and who saw it. Raises NotFound when there is no cluster or no such workload."""
     record = layout.existing()
     if not record.nodes:
-        raise NotFound(f"no nodes in {layout.root}", hint="start a cluster with `veil dev up --replace`")
+        raise NotFound(f"no nodes in {layout.root}", hint=f"start a cluster with `{layout.command('up --replace')}`")
     home = Path(record.nodes[0].directory)
     async with ApiClient(KubeConfig(server=f"unix://{home / 'api.sock'}")) as api:
         instances = [one for one in (await api.list(INSTANCES, namespace))["items"] if one["spec"]["workload"] == name]
     events = await _events(record)
     blobs = BlobStore(home / "blobs")
-    epoch = _epoch(events, blobs)
+    epoch = _epoch(layout, events, blobs)
     envelope, demand = _anchored(namespace, name, events, epoch)
     winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
     public = bool(decode(envelope, Envelope).body)
@@ -151,8 +151,8 @@ def _short(digest: str) -> str:
     return f"{digest[:10]}…"
 
 
-def _epoch(events: list[tuple[int, ChainEvent]], blobs: BlobStore) -> KeyEpoch:
+def _epoch(layout: Layout, events: list[tuple[int, ChainEvent]], blobs: BlobStore) -> KeyEpoch:
     digests = [event.digest for _, event in events if isinstance(event, EpochPublished)]
     if not digests:
-        raise NotFound("the chain has no active key epoch", hint="see `veil dev status`")
+        raise NotFound("the chain has no active key epoch", hint=f"see `{layout.command('status')}`")
     return decode_epoch(blobs.read(digests[-1]))

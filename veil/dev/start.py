@@ -52,7 +52,7 @@ def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeR
     if not record.nodes or not layout.kubeconfig.exists():
         raise ConfigInvalid(
             f"the cluster in {layout.root} was never completed: its `veil dev up` failed or was interrupted",
-            hint="start over with `veil dev up --replace`",
+            hint=f"start over with `{layout.command('up --replace')}`",
         )
     nodes = [node for node in record.nodes if name in ("", node.name)]
     if not nodes:
@@ -82,7 +82,7 @@ async def _check_registry(layout: Layout, record: ClusterRecord) -> None:
     if code == "0x":
         raise ConfigInvalid(
             f"the chain came back without the registry {record.contract}: its state in {layout.chain} is lost",
-            hint="put a backup of that directory there, or start over with `veil dev up --replace`",
+            hint=f"put a backup of that directory there, or start over with `{layout.command('up --replace')}`",
         )
 
 

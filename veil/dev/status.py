@@ -54,6 +54,6 @@ def show(state: dict[str, Any]) -> None:
     stopped = [] if state["chain"]["pid"] else [StyledText(" not running", "red")]
     terminal.line(f"chain {state['chain']['rpc']}  registry {state['chain']['contract']}", *stopped)
     if stopped or not all("node" in node["pids"] for node in state["nodes"]):
-        terminal.line("`veil dev start` brings back what does not run")
+        terminal.line(f"`{Layout(Path(state['directory'])).command('start')}` brings back what does not run")
     else:
         terminal.line(f"kubectl --kubeconfig {state['kubeconfig']} get workloads")

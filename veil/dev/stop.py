@@ -29,7 +29,7 @@ async def stop(layout: Layout, steps: Steps) -> None:
             await asyncio.gather(*(end_containers(layout, record.runtime, node) for node in record.nodes))
         with steps.step("chain stopped, its state written"):
             await DevChain(layout.chain).stop()
-        steps.note("`veil dev start` brings the cluster back")
+        steps.note(f"`{layout.command('start')}` brings the cluster back")
 
 
 async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
@@ -41,7 +41,7 @@ async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
         with steps.step(f"{name} and its containers stopped"):
             await asyncio.to_thread(stop_processes, [one for one in record.processes if one.role == f"{name}/node"])
             await end_containers(layout, record.runtime, node)
-        steps.note(f"`veil dev start {name}` brings it back")
+        steps.note(f"`{layout.command(f'start {name}')}` brings it back")
 
 
 async def _anything_runs(layout: Layout, record: ClusterRecord) -> bool:

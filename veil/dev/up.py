@@ -118,8 +118,8 @@ def _check(layout: Layout, plan: DevPlan, steps: Steps) -> None:
         living = sum(is_alive(process) for process in known.processes)
         raise ConfigInvalid(
             f"a cluster is already in {layout.root} ({living} processes running)",
-            hint=f"see it with `veil dev status --dir {layout.root}`, bring it back with `veil dev start`, "
-            "remove it with `veil dev down`, or give --replace",
+            hint=f"see it with `{layout.command('status')}`, bring it back with `{layout.command('start')}`, "
+            f"remove it with `{layout.command('down')}`, or give --replace",
         )
     if layout.root.exists() and any(layout.root.iterdir()):
         raise ConfigInvalid(

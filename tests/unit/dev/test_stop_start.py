@@ -1,5 +1,6 @@
 """What `veil dev stop` and `start` do with what is left of a cluster, and what they say where there is nothing to do."""
 
+import ast
 import json
 import socket
 import threading
@@ -11,7 +12,7 @@ import pytest
 
 from veil.cli.main import run
 from veil.dev import start as start_module
-from veil.dev.layout import ClusterRecord, Layout, ProcessRecord
+from veil.dev.layout import DEFAULT_DIR, ClusterRecord, Layout, ProcessRecord
 from veil.dev.nodes import start_node
 from veil.dev.processes import is_alive, spawn
 from veil.errors import Conflict
@@ -102,7 +103,7 @@ def test_stop_ends_what_runs_and_keeps_the_files(layout: Layout, started: list[P
     assert run(["dev", "stop", "--dir", str(layout.root)]) == 0
     assert not is_alive(node)
     assert layout.existing() == record
-    assert "veil dev start" in capsys.readouterr().err
+    assert f"`veil dev start --dir {layout.root}`" in capsys.readouterr().err
 
 
 def test_one_node_stops_alone(layout: Layout, started: list[ProcessRecord]) -> None:
@@ -179,3 +180,21 @@ def test_the_status_of_a_stopped_cluster_says_how_to_bring_it_back(layout: Layou
 def test_down_takes_a_stopped_cluster_away(layout: Layout) -> None:
     assert run(["dev", "down", "--dir", str(layout.root)]) == 0
     assert not layout.root.exists()
+
+
+def test_advice_to_start_over_spares_the_default_cluster(layout: Layout, capsys: Said) -> None:
+    layout.kubeconfig.unlink()
+    assert run(["dev", "start", "--dir", str(layout.root)]) == 1
+    assert f"`veil dev up --replace --dir {layout.root}`" in capsys.readouterr().err
+
+
+def test_a_command_names_every_directory_but_the_default() -> None:
+    assert Layout(DEFAULT_DIR.expanduser().resolve()).command("down") == "veil dev down"
+    assert Layout(Path("/srv/a b")).command("start node-2") == "veil dev start node-2 --dir '/srv/a b'"
+
+
+def test_no_hint_spells_a_command_without_its_cluster() -> None:
+    trees = [ast.parse(path.read_text()) for path in Path(start_module.__file__).parent.glob("*.py")]
+    hints = [ast.unparse(one) for tree in trees for one in ast.walk(tree) if isinstance(one, ast.keyword) and one.arg == "hint"]
+    assert hints
+    assert [hint for hint in hints if "veil dev " in hint] == []
