@@ -202,12 +202,14 @@ class FakeAuditor:
     def __init__(self) -> None:
         self.reports: dict[str, Obj] = {}
         self.transcripts: dict[str, Obj] = {}
+        self.names: dict[str, str] = {}
+        """The placement that each leaf means."""
 
-    async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
-        return self._found(self.reports, name)
+    async def audit(self, name: str, *, leaf: str = "", ask_contract: bool = False) -> Obj:
+        return self._found(self.reports, self.names.get(leaf, name))
 
-    async def transcript(self, name: str) -> Obj:
-        return self._found(self.transcripts, name)
+    async def transcript(self, name: str, *, leaf: str = "") -> Obj:
+        return self._found(self.transcripts, self.names.get(leaf, name))
 
     def _found(self, known: dict[str, Obj], name: str) -> Obj:
         if name not in known:

@@ -136,13 +136,16 @@ class ExecSource(Protocol):
 
 
 class Auditor(Protocol):
-    """Checks placements afterwards. ``name``: of a Placement, also one that is too old to be listed."""
+    """Checks placements afterwards. ``name``: of a Placement, also one that is too old to be listed.
 
-    async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
+    If the name has no index, ``leaf`` (in hex) chooses among the placements of that append.
+    """
+
+    async def audit(self, name: str, *, leaf: str = "", ask_contract: bool = False) -> Obj:
         """Returns the report, with what the contract itself says if that is asked for. Raises NotFound, InvalidInput."""
         ...
 
-    async def transcript(self, name: str) -> Obj:
+    async def transcript(self, name: str, *, leaf: str = "") -> Obj:
         """Returns what this node itself keeps of the placement's round. Raises NotFound, InvalidInput, DigestMismatch."""
         ...
 

@@ -103,9 +103,10 @@ class Subresources:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
             raise not_allowed()
+        auditor, leaf = self._sources.auditor, request.query.get("leaf", "")
         if target.subresource == "transcript":
-            return reply(await self._sources.auditor.transcript(target.name))
-        return reply(await self._sources.auditor.audit(target.name, ask_contract=is_true(request.query.get("contract", ""))))
+            return reply(await auditor.transcript(target.name, leaf=leaf))
+        return reply(await auditor.audit(target.name, leaf=leaf, ask_contract=is_true(request.query.get("contract", ""))))
 
     async def _preview(self, request: web.Request, target: RequestTarget) -> web.Response:
         rights.check_asks(self._caller, target.subresource)

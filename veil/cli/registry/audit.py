@@ -70,9 +70,9 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
     from veil.client.kinds import PLACEMENTS
 
     with connection.client() as client:
-        name = _placement(client, target, connection.namespace(namespace))
+        name, query = _placement(client, target, connection.namespace(namespace))
         asked = requests.get(PLACEMENTS, name, subresource="transcript" if transcript else "audit")
-        said = client.send(replace(asked, query={"contract": "true"}) if contract else asked)
+        said = client.send(replace(asked, query=query | ({"contract": "true"} if contract else {})))
     if transcript or output == "json":
         click.echo(dump(said, "json"))
     else:
@@ -81,15 +81,18 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
         raise click.exceptions.Exit(EXIT_CODES.get(said["verdict"], Untrusted.exit_code))
 
 
-def _placement(client: "BlockingClient", target: str, where: str) -> str:
-    """Returns the name of the placement that ``target`` means. Raises NotFound, ConfigInvalid."""
+def _placement(client: "BlockingClient", target: str, where: str) -> tuple[str, dict[str, str]]:
+    """Returns the name of the placement that ``target`` means, and the query that goes with it.
+
+    A node lists only the leaves that it keeps; the query has it fetch another. Raises NotFound, ConfigInvalid.
+    """
     from veil.client.kinds import INSTANCES, PLACEMENTS, PODS, find
     from veil.errors import ConfigInvalid, NotFound
 
     kind, slash, name = target.rpartition("/")
     resource = find(kind) if slash else PLACEMENTS if PLACEMENT.fullmatch(name) else INSTANCES
     if resource == PLACEMENTS:
-        return name
+        return name, {}
     if resource not in (INSTANCES, PODS):
         raise ConfigInvalid(f"{resource.plural} are not audited", hint="`veil audit PLACEMENT` or `veil audit INSTANCE`")
     status = client.get(INSTANCES, name, where).get("status") or {}
@@ -98,7 +101,7 @@ def _placement(client: "BlockingClient", target: str, where: str) -> str:
         raise NotFound(f"instance {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
     listed = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
     known = [one["metadata"]["name"] for one in listed if one["spec"].get("leaf") == placement["leaf"]]
-    return str(known[0]) if known else f"{placement['shard']}-{placement['sequence']}"
+    return (str(known[0]), {}) if known else (f"{placement['shard']}-{placement['sequence']}", {"leaf": placement["leaf"]})
 
 
 def _report(said: dict[str, Any]) -> Iterator[str]:

@@ -79,21 +79,21 @@ class Auditing:
 
     # for this node's own people
 
-    async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
+    async def audit(self, name: str, *, leaf: str = "", ask_contract: bool = False) -> Obj:
         """Returns the report on the Placement ``name``. Raises NotFound, InvalidInput.
 
         ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what a user here cares about.
         """
-        row, batch, index, gaps = await self._leaf_of(name)
+        row, batch, index, gaps = await self._leaf_of(name, leaf)
         evidence = await self._evidence(row, batch, index, gaps, ask_contract=ask_contract)
-        return self._shown(name, evidence, audit(self._local, evidence))
+        return self._shown(_name_of(row, index) if leaf else name, evidence, audit(self._local, evidence))
 
-    async def transcript(self, name: str) -> Obj:
+    async def transcript(self, name: str, *, leaf: str = "") -> Obj:
         """Returns what this node itself keeps of the placement, in canonical encoding (base64).
 
         Raises NotFound, InvalidInput, DigestMismatch.
         """
-        row, batch, index, _ = await self._leaf_of(name)
+        row, batch, index, _ = await self._leaf_of(name, leaf)
         bound = self._own_bound(Digest(batch.leaves[index])) if batch else None
         found: dict[Role, Transcript] = {}
         if bound is not None:
@@ -103,26 +103,31 @@ class Auditing:
         if bound is None:
             raise NotFound(f"this node has no record of placement {name}", hint="ask the node that coordinated or runs it")
         return {
-            "placement": name,
+            "placement": _name_of(row, index) if leaf else name,
             "shard": row.shard,
             "sequence": row.sequence,
             "bound": _text(encode(bound)),
             "transcripts": [{"role": role, "content": _text(encode(one))} for role, one in found.items()],
         }
 
-    async def _leaf_of(self, name: str) -> tuple[LogRow, LeafBatch | None, int, dict[str, str]]:
+    async def _leaf_of(self, name: str, leaf: str) -> tuple[LogRow, LeafBatch | None, int, dict[str, str]]:
         shard, sequence, index = parse_name(name)
         row = self._local.view.log_at(shard, sequence) if shard < SHARDS else None
         if row is None or (index is not None and index >= row.count):
             raise NotFound(f'placements.veil.dev "{name}" not found', hint="`veil get placements` lists the newest")
-        if index is None and row.count > 1:
-            last = row.count - 1
-            raise InvalidInput(f"append {name} has {row.count} leaves", hint=f"name one of them: {name}-0 to {name}-{last}")
         gaps: dict[str, str] = {}
         try:
             batch = decode(await self._mesh.get(row.data, deadline_s=ASK_DEADLINE_S), LeafBatch)
         except VeilError as error:
             batch, gaps["batch"] = None, error.message
+        if index is None and leaf and batch is not None:
+            leaves = [one.hex() for one in batch.leaves]
+            if leaf not in leaves:
+                raise NotFound(f"append {name} has no leaf {leaf[:16]}", hint="`veil get placements` lists the newest")
+            index = leaves.index(leaf)
+        if index is None and row.count > 1:
+            last = row.count - 1
+            raise InvalidInput(f"append {name} has {row.count} leaves", hint=f"name one of them: {name}-0 to {name}-{last}")
         return row, batch, index or 0, gaps
 
     # evidence
@@ -305,6 +310,10 @@ _ROLES: tuple[Role, ...] = ("coordinator", "member")
 
 def _explains(answer: AuditAnswer) -> bool:
     return answer.transcript is not None or isinstance(answer, TakeoverAuditAnswer)
+
+
+def _name_of(row: LogRow, index: int) -> str:
+    return f"{row.shard}-{row.sequence}-{index}"
 
 
 def parse_name(name: str) -> tuple[int, int, int | None]:

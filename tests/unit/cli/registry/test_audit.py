@@ -77,3 +77,12 @@ async def test_no_such_placement_is_exit_code_1_and_a_node_that_is_away_2(veil: 
     assert (await veil("audit", "3-9-0")).code == 1
     await served.server.close()
     assert (await veil("audit", "3-9-0")).code == 2
+
+
+async def test_an_instance_whose_leaf_is_not_listed_is_asked_for_by_that_leaf(veil: Veil, served: FakeNode) -> None:
+    served.store.put(an_instance(placement={"shard": 3, "sequence": 7, "leaf": "ab", "root": "cd"}))
+    served.auditor.names["ab"] = "3-7-2"
+    served.auditor.reports["3-7-2"] = a_report("agreed", placement="3-7-2")
+    served.auditor.transcripts["3-7-2"] = {"placement": "3-7-2"}
+    assert (await veil("audit", "hello-1-0")).out.startswith("placement 3-7-2,")
+    assert json.loads((await veil("audit", "hello-1-0", "--transcript")).out) == {"placement": "3-7-2"}

@@ -224,3 +224,19 @@ def test_a_name_that_is_none_is_refused(name: str) -> None:
 def test_names_are_read() -> None:
     assert parse_name("3-17-2") == (3, 17, 2)
     assert parse_name("3-17") == (3, 17, None)
+
+
+async def test_a_leaf_chooses_among_the_placements_of_an_append(scene: Scene) -> None:
+    async with scene:
+        workload = await scene.cluster.apply("many", 3)
+        await scene.cluster.all_bound(workload)
+        held = [decode(b.bound, Bound) for m in scene.cluster.members for b in m.service.bindings() if b.state == "bound"]
+        audits, indexes = scene.audits[0], set()
+        for bound in held:
+            append = f"{bound.shard}-{bound.sequence}"
+            report = await audits.audit(append, leaf=leaf_hash(bound.leaf).hex())
+            assert (report["replica"], report["round"]) == (bound.leaf.replica, bound.leaf.round.hex())
+            indexes.add(parse_name(report["placement"])[2])
+            with pytest.raises(NotFound, match="has no leaf"):
+                await audits.audit(append, leaf="00" * 32)
+        assert len(indexes) > 1, "no append had several leaves"
