@@ -33,6 +33,8 @@ def _advice(error: click.UsageError, context: click.Context) -> str:
     if isinstance(error, click.NoSuchOption):
         if context.command.name == "exec":
             return f"put `--` before a command that has options: `veil exec NAME -- COMMAND {error.option_name}`"
+        if any(error.option_name in one.opts for one in context.find_root().command.params):
+            return f"this option goes before the command: `veil {error.option_name} … COMMAND`"
         if isinstance(context.command, click.Group):
             return f"a command's options follow it: `{context.command_path} COMMAND {error.option_name} …`"
     if isinstance(error, click.MissingParameter) and error.param and error.param.envvar:

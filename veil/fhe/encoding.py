@@ -218,7 +218,8 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     def _rounded_up(self, resource: ResourceScale, figure: int) -> int:
         if figure < 0 or figure > resource.maximum:
-            as_written = f" ({resource.maximum / GIB:g}Gi)" if resource.name.endswith("_bytes") else ""
+            units = {"bytes": f" ({resource.maximum / GIB:g}Gi)", "milli": f" ({resource.maximum / 1000:g} CPUs)"}
+            as_written = units.get(resource.name.rpartition("_")[2], "")
             raise LimitExceeded(
                 f"one replica asks for more {resource.name} than this key epoch can encode: "
                 f"at most {resource.maximum}{as_written}",

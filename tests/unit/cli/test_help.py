@@ -98,6 +98,10 @@ def test_a_word_like_no_command_gets_the_list(typed: Typed) -> None:
     assert typed("zzz") == (1, "", "error: there is no command `veil zzz`\nhint: `veil --help` lists the commands\n")
 
 
+def test_an_option_of_veil_itself_is_shown_its_place(typed: Typed) -> None:
+    assert "goes before the command: `veil --kubeconfig … COMMAND`" in typed("get nodes --kubeconfig file").err
+
+
 def test_a_missing_option_names_its_variable(typed: Typed) -> None:
     assert "hint: give --dir or set VEIL_DIR" in typed("registry status").err
 

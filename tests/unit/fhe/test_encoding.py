@@ -260,7 +260,7 @@ def test_how_empty_a_node_is() -> None:
 
 
 def test_too_large_a_demand_is_refused_without_its_figure() -> None:
-    with pytest.raises(LimitExceeded, match="at most 32000") as refusal:
+    with pytest.raises(LimitExceeded, match=r"at most 32000 \(32 CPUs\)") as refusal:
         ENCODING.slots(figures(32_001, 0))
     assert "32001" not in str(refusal.value)
     with pytest.raises(LimitExceeded, match=r"at most \d+ \(\d+Gi\)"):

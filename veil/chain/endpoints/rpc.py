@@ -1,4 +1,4 @@
-"""Speaks JSON-RPC over kept connections, with many calls in one request, and decodes answers straight from the bytes.
+"""Speaks JSON-RPC over kept connections, with many calls in one request, and decides which failures are worth a retry.
 
 An endpoint that takes no batches, or only shorter ones, gets shorter ones, down to single calls. One that says that it is asked
 too often is left alone for as long as it wants, by all callers (:mod:`veil.chain.endpoints.refusals` tells that from other
