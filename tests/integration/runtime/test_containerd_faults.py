@@ -350,7 +350,12 @@ async def test_start_again_adopts_the_running_daemon(node: Node) -> None:
 
 async def test_a_container_is_started_again_after_its_daemon_was_stopped(node: Node) -> None:
     """With its files. runc's state stays on the disk, as it does when the machine is restarted."""
+
+    async def counted(runs: int) -> bool:
+        return (await node.runtime.exec("back", ["wc", "-l", "/count"])).output == b"%d /count\n" % runs
+
     await node.run("back", "echo run >> /count; exec sleep 600")
+    await eventually(lambda: counted(1))
     await node.runtime.close()
     await node.daemon.stop()
     assert list(node.daemon.runc_root.rglob("state.json"))
@@ -359,11 +364,7 @@ async def test_a_container_is_started_again_after_its_daemon_was_stopped(node: N
     await node.runtime.start_driver()
     assert (await node.runtime.state("back")).state is ContainerState.UNKNOWN
     await node.runtime.start("back")
-
-    async def counted() -> bool:
-        return (await node.runtime.exec("back", ["wc", "-l", "/count"])).output == b"2 /count\n"
-
-    await eventually(counted)
+    await eventually(lambda: counted(2))
 
 
 async def test_a_daemon_of_an_earlier_release_gets_user_namespaces_once_all_has_ended(tmp_path: Path, archive: Path) -> None:
