@@ -6,7 +6,9 @@ machine outlives its owner, however the owner ends.
 """
 
 import os
+import socket
 import subprocess
+import time
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -23,6 +25,8 @@ SEARCH_PATH = os.pathsep.join([os.environ.get("VEIL_TEST_KUBERNETES") or str(FET
 """VEIL_TEST_KUBERNETES is a directory that has Kubernetes' programs, etcd and CoreDNS, in place of those that make fetches."""
 
 COMMAND_DEADLINE_S = 300.0
+_KUBELET_HEALTH = ("127.0.0.1", 10248)
+_POLL_S = 0.3
 
 _FIRST_PROCESS = """
 set -e
@@ -101,6 +105,8 @@ class KubernetesMachine:
         self.make_cgroup()
         for program, arguments in list(self._arguments.items()):
             self.start(program, *arguments)
+        if "kubelet" in self._daemons:
+            self._until_kubelet_serves()
 
     def make_cgroup(self) -> None:
         """The kubelet wants to find it in every hierarchy."""
@@ -149,6 +155,18 @@ class KubernetesMachine:
         """The daemons, by program."""
         self.check()
         return {program: psutil.Process(daemon.pid).children()[0].pid for program, daemon in self._daemons.items()}
+
+    def _until_kubelet_serves(self) -> None:
+        """A kubelet ends if containerd is still recovering its containers. It counts on a service manager to start it again."""
+        end_s = time.monotonic() + COMMAND_DEADLINE_S
+        while time.monotonic() < end_s:
+            with self.wire.inside(), socket.socket() as probe:
+                if probe.connect_ex(_KUBELET_HEALTH) == 0:
+                    return
+            if self._daemons["kubelet"].poll() is not None:
+                self.start("kubelet", *self._arguments["kubelet"])
+            time.sleep(_POLL_S)
+        raise NodeUnavailable(f"the kubelet on {self.name} did not come back: {self._log('kubelet').read_text()[-2000:]}")
 
     def _filter(self, rules: str) -> None:
         with self.wire.inside():
