@@ -122,6 +122,7 @@ class ClusterOperator:
         if not is_enforcing(self.kubernetes):
             enforce(self.kubernetes)
             self.restart_node()
+            until("the node has tried them", lambda: "NetworkPolicies are enforced" in self.report())
 
     def held_milli(self) -> int:
         """Returns the processors that running placeholders hold."""
