@@ -29,7 +29,7 @@ from veil.store.rows import LogRow
 from veil.store.transcripts import Role, Transcripts
 from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.merkle import leaf_hash, proof_of
+from veil.wire.merkle import leaf_hash, proof_of, root_of
 from veil.wire.objects import KINDS
 from veil.wire.peers.audits import (
     AuditAnswer,
@@ -121,10 +121,7 @@ class Auditing:
         except VeilError as error:
             batch, gaps["batch"] = None, error.message
         if index is None and leaf and batch is not None:
-            leaves = [one.hex() for one in batch.leaves]
-            if leaf not in leaves:
-                raise NotFound(f"append {name} has no leaf {leaf[:16]}", hint="`veil get placements` lists the newest")
-            index = leaves.index(leaf)
+            index = _index_of(leaf, row, batch)
         if index is None and row.count > 1:
             last = row.count - 1
             raise InvalidInput(f"append {name} has {row.count} leaves", hint=f"name one of them: {name}-0 to {name}-{last}")
@@ -310,6 +307,18 @@ _ROLES: tuple[Role, ...] = ("coordinator", "member")
 
 def _explains(answer: AuditAnswer) -> bool:
     return answer.transcript is not None or isinstance(answer, TakeoverAuditAnswer)
+
+
+def _index_of(leaf: str, row: LogRow, batch: LeafBatch) -> int:
+    """Raises NotFound only if the batch is sound. The audit of a forged one must go on, to name the liar."""
+    leaves = [one.hex() for one in batch.leaves]
+    if leaf in leaves:
+        return leaves.index(leaf)
+    if len(leaves) == row.count and root_of([Digest(one) for one in batch.leaves]) == row.root:
+        raise NotFound(
+            f"append {row.shard}-{row.sequence} has no leaf {leaf[:16]}", hint="`veil get placements` lists the newest"
+        )
+    return 0
 
 
 def _name_of(row: LogRow, index: int) -> str:

@@ -240,3 +240,16 @@ async def test_a_leaf_chooses_among_the_placements_of_an_append(scene: Scene) ->
             with pytest.raises(NotFound, match="has no leaf"):
                 await audits.audit(append, leaf="00" * 32)
         assert len(indexes) > 1, "no append had several leaves"
+
+
+async def test_a_forged_batch_without_the_leaf_is_a_lie(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with scene:
+        member, bound = scene.others()[0], scene.bound
+        batch = decode(await member.mesh.get(member.projection.log_at(bound.shard, bound.sequence).data), LeafBatch)
+
+        async def forged(digest: bytes, **options: float) -> bytes:
+            return encode(msgspec.structs.replace(batch, leaves=[bytes(32)]))
+
+        monkeypatch.setattr(member.mesh, "get", forged)
+        report = await scene.audits[member.number].audit(f"{bound.shard}-{bound.sequence}", leaf=scene.leaf.hex())
+        assert (report["verdict"], check(report, "leaves")["state"]) == ("lie", "lie")
