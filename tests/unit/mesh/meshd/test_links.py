@@ -159,10 +159,12 @@ def test_who_is_asked_for_does_not_wait_for_those_that_are_gone():
 def test_peers_that_are_down_are_reported_and_do_not_keep_the_others_waiting():
     down = {peer(number) for number in range(1, 41, 2)}
     unreachable: set[PeerId] = set()
+    # Peers take turns in any order: all that are down may come before the last of the few.
+    turns = (len(down) + FEW) / links.DIALS_AT_ONCE
 
     async def scenario(host):
         host.links.on_unreachable = unreachable.add
-        await trio.sleep(2.0)
+        await trio.sleep(turns * (1 + links.FEW_SHARE) * DIAL_S)
         assert host.connections() >= FEW
         await trio.sleep(40 * PAUSE_S)
         assert {peer for _, peer in host.dials} >= down
