@@ -67,6 +67,7 @@ class ClusterOperator:
         file = self._shell.home / "member.yaml"
         file.write_text(yaml.safe_dump(yaml.safe_load(file.read_text()) | values))
         self.follow("Change a value")
+        self.until_isolating()
 
     def veil(self, command: str) -> Typed:
         """Runs `veil` in the node's pod; ``command`` is for a shell."""
@@ -122,7 +123,11 @@ class ClusterOperator:
         if not is_enforcing(self.kubernetes):
             enforce(self.kubernetes)
             self.restart_node()
-            until("the node has tried them", lambda: "NetworkPolicies are enforced" in self.report())
+        self.until_isolating()
+
+    def until_isolating(self) -> None:
+        """After each start the node declines strangers' work until its trial has passed. Doctor only warns of that."""
+        until("the node has tried NetworkPolicies", lambda: re.search(r"Isolated +ok", self.veil("doctor").out))
 
     def held_milli(self) -> int:
         """Returns the processors that running placeholders hold."""
