@@ -89,7 +89,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=compatibility.FIRST_HAND.since)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0))
 """The policy with which a registry begins."""
 
 
