@@ -298,6 +298,9 @@ def _epochs(place: _Place) -> None:
     BlobStore(place.home / "blobs").put(encode(EPOCH))
     place.told("key", "list")
     place.told("key", "show", str(EPOCH.epoch))
+    with patch("veil.wire.dealers.check_dealers"):  # the example's signatures are made up
+        for verb in ("consent", "accept"):
+            place.told("key", verb, digest(EPOCH).hex())
     dealt = Dealt(EPOCH, digest(EPOCH), (place.identity.peer_id,), 1)
     with patch("veil.cli.registry.ceremony._ceremony", AsyncMock(return_value=(dealt, place.home))):
         place.told("key", "ceremony", "--threshold", "2", "--committee", str(place.home / "node.env"))

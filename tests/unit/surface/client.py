@@ -2,6 +2,7 @@
 
 import importlib
 import inspect
+import os
 import pkgutil
 from collections.abc import Callable, Iterator
 from types import ModuleType
@@ -54,5 +55,7 @@ def _parameter(parameter: inspect.Parameter, place: int) -> Facts:
 
 
 def _shown(default: Any) -> str:
-    """A function by its name: how it is written down has its address in it."""
+    """A function by its name: how it is written down has its address in it. The environment differs by machine."""
+    if default is os.environ:
+        return "os.environ"
     return str(default.__qualname__) if inspect.isfunction(default) else repr(default)

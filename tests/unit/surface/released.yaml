@@ -334,3 +334,53 @@ spec:
     containers:
       - {name: main, image: busybox, volumeMounts: [{name: patients, mountPath: /data/patients}]}
     volumes: [{name: patients, dataset: {name: heart-2026}}]
+---
+apiVersion: veil.dev/v1alpha1
+kind: Ingress
+metadata: {name: route, namespace: team}
+spec:
+  route:
+    hostnames: [shop.example.org]
+    parentRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: veil, port: 80, sectionName: http}]
+    rules:
+      - matches: [{path: {type: Exact, value: /cart}, headers: [], queryParams: []}]
+        filters: []
+        timeouts: {request: 10s, backendRequest: 5s}
+        backendRefs: [{name: web, port: 80, weight: 1}]
+---
+apiVersion: veil.dev/v1alpha1
+kind: Workload
+metadata: {name: single, namespace: team}
+spec:
+  confidential: true
+  placement: {organisations: ["0x1111111111111111111111111111111111111111"]}
+  parallelism: 1
+  template:
+    identity: Name
+    once: true
+    network: bridge
+    restartPolicy: Never
+    hostname: single
+    uplink: {address: 10.244.9.2, networks: [10.96.0.0/12]}
+    securityContext: {sysctls: [{name: kernel.shm_rmid_forced, value: "1"}]}
+    containers:
+      - {name: main, image: busybox, terminationMessagePath: /tmp/end, terminationMessagePolicy: FallbackToLogsOnError}
+    volumes: [{name: keys, secret: {files: {word: a}, binary: {key: Yg==}, modes: {key: 256}}}]
+---
+apiVersion: veil.dev/v1alpha1
+kind: Workload
+metadata: {name: cache, namespace: team}
+spec:
+  ordered: true
+  claimsEndWithReplica: true
+  claimsEndWithWorkload: true
+  template:
+    identity: Number
+    containers: [{name: main, image: busybox, volumeMounts: [{name: data, mountPath: /data}]}]
+    volumes: [{name: data, claim: {size: 1Gi}}]
+---
+apiVersion: veil.dev/v1alpha1
+kind: TaskPool
+metadata: {name: slots, namespace: team}
+spec:
+  slot: {cpu: "1", memory: 1Gi}

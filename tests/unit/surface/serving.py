@@ -7,6 +7,7 @@ import asyncio
 import json
 import tempfile
 from collections.abc import Sequence
+from contextlib import closing
 from itertools import count
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock, patch
@@ -24,9 +25,11 @@ from veil.cli.output import without_notes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource
 from veil.client.kubeconfig import write
+from veil.config import OidcSettings
 from veil.identity import Identity
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import task_pools
+from veil.node.conditions.exposure import Exposure
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
@@ -36,8 +39,10 @@ from veil.objects.agreed import key_epoch
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.placement.audit import CheckState, Evidence, Report, Result
 from veil.rollout.status import workload_status
+from veil.signin.sign_ins import SignIns
+from veil.store.journal import Journal
 from veil.store.rows import NodeRow
-from veil.types import Generation, Obj, SystemClock
+from veil.types import Generation, Obj, SystemClock, SystemRandom
 from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch, NodeInfo, labels_digest
 from veil.wire.peers.use import ContainerFigures, InstanceUse
@@ -72,9 +77,9 @@ def serving() -> Entries:
 
 
 async def _served(directory: Path) -> Entries:
-    world = await _world()
+    world = await _world(_exposure(directory))
     node = FakeNode(directory)
-    node.give(use=_Use())
+    node.give(use=_Use(), sign_ins=SignIns(OidcSettings(), directory, SystemClock(), SystemRandom()))
     await node.start()
     try:
         for kind in ("Namespace", "Node", "Workload", "Instance", "Placement", "Event", "ClusterPolicy"):
@@ -85,7 +90,8 @@ async def _served(directory: Path) -> Entries:
         node.store.put(_ended_job())
         node.store.put(_everywhere())
         for claim in lacking_claims(node.store.put(_numbered()), node.store):
-            node.store.put({**claim, "metadata": claim["metadata"] | {"uid": str(UUID(int=5)), "generation": 1}})
+            stored = node.store.put({**claim, "metadata": claim["metadata"] | {"uid": str(UUID(int=5)), "generation": 1}})
+        node.writer.undelete = AsyncMock(return_value=stored)
         cron = {"schedule": "0 3 * * *", "workload": {"spec": _ended_job()["spec"]}}
         for kind, spec in (
             ("CronJob", cron),
@@ -134,7 +140,14 @@ def _numbered() -> Obj:
     return {**db, "status": workload_status({**db, "status": {"data": ["0a1b2c3d"]}}, [], NOW)}
 
 
-async def _world() -> World:
+def _exposure(directory: Path) -> Obj:
+    with closing(Journal(directory / "journal.db")) as journal:
+        exposure = Exposure(journal.counters, SystemClock(), 10, lambda _: {OPERATOR})
+        exposure.answered(HELLO, with_reserve=True)
+        return exposure.facts()
+
+
+async def _world(exposure: Obj) -> World:
     """A replica that runs, one that ended and one that waits; a node that says how it is, and one that takes nothing new."""
     world = await World().start()
     _register(world, world.identity, "node-1", "Active")
@@ -151,7 +164,7 @@ async def _world() -> World:
     parts = Mock(key_epoch=example(inspect.type_info(KeyEpoch), count(1)), decryptor=None)
     state = Condition("Registered", "Active", "NotActive", _unwell)
     await NodeHealth(
-        world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts, world.projection, ClusterPolicy())
+        world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts, world.projection, ClusterPolicy()) | exposure
     ).sync()
     return world
 
@@ -228,11 +241,18 @@ def _asked(directory: Path, socket: Path) -> Entries:
     manifest.write_text(json.dumps(a_workload()))
     found |= fields("veil apply", printed(*config, "apply", "-f", str(manifest), "-o", "json")[1])
     found |= fields("veil diff", printed(*config, "diff", "-f", str(manifest), "-o", "json")[1])
-    for words in (("gitops", "get"), ("gitops", "diff", a_gitsource()["metadata"]["name"]), ("top",)):
+    for words in (("gitops", "get"), ("gitops", "diff", a_gitsource()["metadata"]["name"]), ("top",), ("node", "exposure")):
         found |= fields(" ".join(["veil", *words[:2]]), printed(*config, *words, "-o", "json")[1])
     for words in (("why", "workload/hello"), ("doctor",), ("audit", PLACEMENT)):
         found = merged(found, fields(f"veil {words[0]}", printed(*config, *words, "-o", "json")[1]))
     found |= fields("veil audit --transcript", printed(*config, "audit", PLACEMENT, "--transcript")[1])
+    _, token = printed(*config, "token", "create", "--role", "view", "-o", "json")
+    found |= fields("veil token create", token)
+    for words in (("list",), ("revoke", token["name"])):
+        found |= fields(f"veil token {words[0]}", printed(*config, "token", *words, "-o", "json")[1])
+    found |= fields("veil undelete", printed(*config, "undelete", "pvc/data-db-0", "-o", "json")[1])
+    with patch("veil.manifest.claims.starts_empty"):  # as for a claim that was discarded before
+        found |= fields("veil discard", printed(*config, "discard", "pvc/data-db-0", "-o", "json")[1])
     draining = Draining(FakePlaced([binding(0)]), name=lambda: "node-1", status=lambda: "Cordoned", clock=SystemClock())
     drained = draining.drain({"metadata": {"name": "node-1"}})
     return found | fields(f"POST {NODES.path(name='NAME', subresource='drain')}", drained)

@@ -39,6 +39,8 @@ def test_manifests_with_every_released_field_are_taken() -> None:
     objects = read(MANIFESTS.read_text(), MANIFESTS.name)
     specs = tuple(f"{kind}.spec" for kind in KINDS if kind not in ("Node", "Instance"))
     needed = {name.member for name in RELEASED if name.topic == "schemas" and name.owner.startswith(specs)}
+    needed -= {"taskPool"}  # Veil writes it itself, for a TaskPool
+    needed -= {"method"}  # the schema of a route has it only to refuse it with a reason
     assert {member for member in needed if member[0] not in "[(*"} <= set(_keys(objects))
 
 

@@ -9,6 +9,7 @@ from tests.unit.surface.commands import commands, exit_codes, todays_name
 from tests.unit.surface.conditions import conditions
 from tests.unit.surface.contract import contract
 from tests.unit.surface.entries import Entries
+from tests.unit.surface.founded import founded
 from tests.unit.surface.schemas import schemas
 from tests.unit.surface.serving import serving
 from tests.unit.surface.settings import settings
@@ -23,7 +24,7 @@ TOPICS: dict[str, Callable[[], Entries]] = {
     "conditions": conditions,
     "contract": contract,
     "exit codes": exit_codes,
-    "json": lambda: administering() | serving() | waiting(),
+    "json": lambda: administering() | founded() | serving() | waiting(),
     "schemas": schemas,
     "settings": settings,
     "stored": stored,
