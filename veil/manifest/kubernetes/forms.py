@@ -91,7 +91,7 @@ def fate_of(located: Located, path: Path) -> Fate | None:
     """Returns the fate of a field that the schema of ``located`` lacks; None for a field that Kubernetes lacks there, too."""
     if located.message:
         return fate_at(located.written_at(path), located.message)
-    found = (fate_at(form.written_at(path), form.message) for form in FORMS if form.stored == located.value["kind"])
+    found = (fate_at(form.written_at(path), form.message) for form in FORMS if form.stored == located.value.get("kind"))
     return next((fate for fate in found if fate and fate is not WITHOUT_REASON and fate.treatment is not Treatment.IGNORED), None)
 
 
