@@ -54,3 +54,7 @@ def oom_score(memory_bytes: int) -> int:
     """Returns a score lowered by the container's memory: one that stays within it is ended after those without any."""
     machine_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return max(OOM_SCORE_LEAST, OOM_SCORE - -(-OOM_SCORE * memory_bytes // machine_bytes))
+
+
+VISIBLE_GPUS = "NVIDIA_VISIBLE_DEVICES"
+"""NVIDIA's runtime gives a container the GPUs that this variable names, whatever it has requested."""

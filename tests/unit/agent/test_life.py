@@ -29,7 +29,13 @@ async def test_a_desired_instance_runs(host: Any) -> None:
     assert (status.ready, status.restarts, status.reason, status.message) == (True, 0, "", "")
     assert status.started_s > 0
     spec = host.machine.records[host.id()].spec
-    assert spec.env == {"HOSTNAME": "w1-1-0", "VEIL_NODE": "n1", "VEIL_INSTANCE": "w1-1-0", "VEIL_NAMESPACE": "shop"}
+    assert spec.env == {
+        "HOSTNAME": "w1-1-0",
+        "VEIL_NODE": "n1",
+        "VEIL_INSTANCE": "w1-1-0",
+        "VEIL_NAMESPACE": "shop",
+        "NVIDIA_VISIBLE_DEVICES": "void",
+    }
     assert spec.hostname == "w1-1-0"
     (hosts,) = spec.mounts
     assert (hosts.destination, hosts.read_only) == ("/etc/hosts", True)

@@ -17,6 +17,7 @@ from typing import Any
 import psutil
 
 from veil.errors import Conflict, NotFound
+from veil.runtime.isolation import VISIBLE_GPUS
 from veil.runtime.ports import ContainerSpec, Runtime
 
 log = logging.getLogger(__name__)
@@ -93,7 +94,7 @@ class Gpus:
             chosen = self._choose(count, await self._assigned())
             uuids = ",".join(gpu.uuid for gpu in chosen)
             devices = await asyncio.to_thread(self._device_nodes, chosen)
-            env = {**spec.env, "NVIDIA_VISIBLE_DEVICES": uuids}
+            env = {**spec.env, VISIBLE_GPUS: uuids}
             await create(replace(spec, devices=devices, env=env, labels={**spec.labels, LABEL_GPUS: uuids}))
 
     async def _assigned(self) -> set[str]:

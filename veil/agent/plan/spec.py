@@ -35,7 +35,7 @@ from veil.rollout.names import instance_name
 from veil.runtime.classes import RuntimeClass
 from veil.runtime.images.credentials import Logins
 from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.isolation import MAX_HOSTNAME_CHARS
+from veil.runtime.isolation import MAX_HOSTNAME_CHARS, VISIBLE_GPUS
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec, Mount
 from veil.types import Secret
 from veil.wire.names import is_dotted, is_label
@@ -272,6 +272,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
         namespace=desired.namespace,
         line=desired.line,
         nfs=surroundings.nfs if desired.own else lambda export: None,
+        own=desired.own,
     )
     own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
     others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
@@ -339,6 +340,11 @@ def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _S
     return hashlib.sha256(json.dumps(made_from, sort_keys=True).encode()).hexdigest()[:32]
 
 
+def _without_gpus(variables: Mapping[str, str]) -> dict[str, str]:
+    """Overrides the template and the image. The node names the GPUs of a request later. A name with ``=`` would set it again."""
+    return {name: value for name, value in variables.items() if not name.startswith(f"{VISIBLE_GPUS}=")} | {VISIBLE_GPUS: "void"}
+
+
 def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     desired, network, hostname = shared.desired, shared.network, shared.hostname
     node, log_paths = shared.surroundings.node, shared.surroundings.log_paths
@@ -352,7 +358,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         image=str(container["image"]),
         command=expanded_words(_words(container.get("command")), variables),
         args=expanded_words(_words(container.get("args")), variables),
-        env=variables,
+        env=_without_gpus(variables),
         hostname=hostname,
         workdir=str(container.get("workingDir", "")),
         cpu_milli=limits.cpu_milli,

@@ -11,13 +11,11 @@ from veil.agent.plan import addresses
 from veil.agent.plan.expansion import expanded
 from veil.agent.plan.spec import Planned
 from veil.pods.objects.secret_values import SecretValues
+from veil.runtime.isolation import VISIBLE_GPUS
 from veil.types import Obj
 
 ADDRESS = "VEIL_POD_ADDRESS"
 """This variable holds the pod's address where another has it inside of a longer text. Those with a number hold that text."""
-
-GPUS = "NVIDIA_VISIBLE_DEVICES"
-"""NVIDIA's runtime gives a container the GPUs that this variable names, whatever the pod asked for."""
 
 _OF_API_SERVER = (
     *("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "KUBERNETES_SERVICE_PORT_HTTPS", "KUBERNETES_PORT"),
@@ -37,9 +35,9 @@ def escaped(text: str) -> str:
 
 def env_of(planned: Planned, values: SecretValues, *, node_address: str | None) -> list[Obj]:
     """Returns a container's ``env``. ``node_address`` is None for an Instance without a network. Raises ValueError."""
-    given = {**dict.fromkeys(_OF_API_SERVER, ""), **planned.spec.env, GPUS: "void"}
+    given = {**dict.fromkeys(_OF_API_SERVER, ""), **planned.spec.env}
     if planned.gpu_count:
-        del given[GPUS]  # the device plugin sets it
+        del given[VISIBLE_GPUS]  # the device plugin sets it
     parts: dict[str, Obj] = {}
     entries = []
     for name, text in given.items():

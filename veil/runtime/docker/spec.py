@@ -37,9 +37,6 @@ _STATES = {
 }
 """podman's words are among them; any other (dead, removing) says nothing of how the process ended."""
 
-_NO_GPU = {"NVIDIA_VISIBLE_DEVICES": "void"}
-"""Images that ask for all GPUs get them where NVIDIA's runtime is the daemon's default, unless they are told so."""
-
 _KEPT_BY_THE_DAEMON = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "2"}}
 """Output is copied from there at once: what is kept only bridges the node's own restarts."""
 
@@ -56,7 +53,7 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict
     body: dict[str, Any] = {
         "Image": str(parse_reference(spec.image)),
         "Hostname": (spec.hostname or spec.id)[:MAX_HOSTNAME_CHARS] if spec.network != "host" else "",
-        "Env": [f"{key}={value}" for key, value in {**spec.env, **({} if spec.devices else _NO_GPU)}.items()],
+        "Env": [f"{key}={value}" for key, value in spec.env.items()],
         "Labels": {**spec.labels, **own},
         "User": spec.user,
         "HostConfig": {

@@ -91,11 +91,11 @@ FULL: dict[str, Any] = {
 }
 
 
-def asked(template: dict[str, Any]) -> InstancePlan:
+def asked(template: dict[str, Any], *, own: bool = True) -> InstancePlan:
     """What follows from a template, but for the digest of it and for secrets, which do not compare."""
     desired = DesiredInstance(
         key=ReplicaKey(ObjectId(bytes(32)), Generation(1), 0),
-        own=True,
+        own=own,
         namespace="shop",
         workload="web",
         spec=template,

@@ -61,7 +61,7 @@ def test_what_is_asked_for_is_in_the_request() -> None:
         ["sh"],
         ["-c"],
         "/w",
-        ["A=b", "NVIDIA_VISIBLE_DEVICES=void"],
+        ["A=b"],
     )
     assert body["HostConfig"]["Mounts"] == [{"Type": "bind", "Source": "/a", "Target": "/b", "ReadOnly": True}]
     assert body["HostConfig"]["CpuQuota"] == 50_000
