@@ -12,9 +12,13 @@ from typing import Any
 
 import msgspec
 
+from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.status import Rejected
+from veil.errors import ManifestInvalid
 from veil.manifest.fates.judging import misspelt
 from veil.manifest.kubernetes.strategic import MERGE_KEYS
+from veil.manifest.validation.validate import validate
+from veil.manifest.values.located import Located
 from veil.types import Obj
 
 MANAGERS_MAX = 64
@@ -49,6 +53,7 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
     mine = _fields(applied)
     own = (manager, APPLY)
     before = {path for entry in entries if _owner(entry) == own for path in _paths(entry["fieldsV1"])}
+    before |= _applied_by_kubectl(live) if live and manager == VEIL else set()
     theirs = [(entry, set(_paths(entry["fieldsV1"]))) for entry in entries if _owner(entry) != own]
     _settle(live, mine, theirs, lambda entry: force or (manager == VEIL and _owner(entry)[1] == UPDATE))
     kept = {path for _, paths in theirs for path in paths}
@@ -65,6 +70,18 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
         )
     new["metadata"]["managedFields"] = [left[name] for name in sorted(left)]
     return new
+
+
+def _applied_by_kubectl(live: Obj) -> set[Path]:
+    """Returns the labels and fields that `kubectl apply` has set, so that `veil apply` removes those that it lacks."""
+    text = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
+    try:
+        fields = _fields(validate(Located(msgspec.json.decode(text)), rules=False)) if text else {}
+    except (msgspec.DecodeError, ManifestInvalid):
+        return set()
+    paths = {path for path in fields if path[0] == "spec" or path[:2] == ("metadata", "labels")}
+    # A value that was changed since is no longer kubectl's. Lists and maps are stored in another form, so they always count.
+    return {path for path in paths if isinstance(fields[path], list | dict) or str(_at(live, path)) == str(fields[path])}
 
 
 def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:

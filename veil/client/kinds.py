@@ -160,7 +160,7 @@ def find(word: str) -> Resource:
 
 def of_object(obj: Obj) -> Resource:
     """The resource of an object, by its apiVersion and kind. Raises ConfigInvalid."""
-    for resource in (*RESOURCES, CORE_NAMESPACES):
+    for resource in (*RESOURCES, CORE_NAMESPACES, *ROLES):
         if (resource.api_version, resource.kind) == (obj.get("apiVersion"), obj.get("kind")):
             return resource
     raise ConfigInvalid(

@@ -43,6 +43,12 @@ workload, so that a manifest which drops ``replicas`` for it keeps the number.""
 ANCHORED_KINDS = tuple(kind for together in APPLIED_TOGETHER for kind in together)
 """The kinds that users write and the chain holds, in the order in which they are applied."""
 
+ROLE_KINDS = ("ClusterRole", "Role", "ClusterRoleBinding", "RoleBinding")
+"""The kinds that an organisation keeps off the chain. They have no schema."""
+
+APPLIED_KINDS = (*ANCHORED_KINDS, *ROLE_KINDS)
+"""The kinds of `veil apply`, in their order."""
+
 HOMES_KINDS = (
     *("ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "Ingress", "NetworkPolicy"),
     *("HorizontalPodAutoscaler", "CronJob", "GitSource"),
@@ -79,6 +85,8 @@ def schema(kind: str) -> Schema:
 
 def is_namespaced(kind: str) -> bool:
     """True if objects of ``kind`` live in a namespace. Raises NotFound."""
+    if kind in ROLE_KINDS:
+        return not kind.startswith("Cluster")
     return bool(schema(kind)["x-veil-scope"] == "Namespaced")
 
 

@@ -8,7 +8,7 @@ import click
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_warning, without_notes
 from veil.types import metadata_of
@@ -73,7 +73,10 @@ def apply(
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
     is_selected = matching(labels=selector)
-    given = [one for one in given_objects(files, kustomize, recursive=recursive) if is_selected(one.obj)]
+    given = with_effect(
+        given_objects(files, kustomize, recursive=recursive), None if dry_run == "client" else connection, namespace
+    )
+    given = [one for one in given if is_selected(one.obj)]
     if dry_run == "client":
         for obj in (one.obj for one in given):
             name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
@@ -149,22 +152,25 @@ def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
 
 def _prune(connection: NodeConnection, placed: "list[Obj]", labels: str, note: str) -> None:
     from veil.cli.objects.prune import left_over
+    from veil.client.kinds import ROLES
     from veil.gitops.retention import why_confirmed, why_kept
 
     with connection.client() as client:
         for resource, obj in list(left_over(client, placed, labels=labels, manager=MANAGER)):
             metadata = metadata_of(obj)
+            where = metadata.get("namespace", "")
             if why := why_kept(obj) or why_confirmed(obj):
-                command = f"veil delete {resource.kind.lower()}/{metadata['name']} -n {metadata['namespace']}"
+                program = "kubectl" if resource in ROLES else "veil"
+                command = f"{program} delete {resource.kind.lower()}/{metadata['name']}" + (f" -n {where}" if where else "")
                 print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {why}: `{command}` deletes it")
                 continue
             if not note:
-                client.delete(resource, metadata["name"], metadata["namespace"], uid=metadata["uid"])
+                client.delete(resource, metadata["name"], where, uid=metadata["uid"])
             click.echo(f"{resource.singular}/{metadata['name']} pruned{note}")
 
 
 def _what_happened(before: dict[str, object] | None, after: dict[str, object]) -> str:
     if before is None:
         return "created"
-    same = all(before.get(part) == after.get(part) for part in ("spec", "metadata"))
+    same = all(before.get(part) == after.get(part) for part in ("spec", "metadata", "rules", "subjects", "roleRef"))
     return "unchanged" if same else "configured"

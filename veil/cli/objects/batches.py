@@ -61,7 +61,9 @@ def independent(items: Sequence[T], key: Callable[[T], tuple[str, str, str]]) ->
     from veil.manifest.schemas import APPLIED_TOGETHER
 
     def turn(item: T) -> int:
-        """Kinds that the chain does not hold need nothing either."""
+        """Of the kinds that the chain does not hold, only a binding needs another: its role."""
+        if key(item)[0].endswith("RoleBinding"):
+            return len(APPLIED_TOGETHER) + 1
         return next((turn for turn, kinds in enumerate(APPLIED_TOGETHER) if key(item)[0] in kinds), len(APPLIED_TOGETHER))
 
     group: dict[tuple[str, str, str], T] = {}

@@ -9,7 +9,7 @@ from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, refuse_beside_names, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.output import print_warning, progress
 
 if TYPE_CHECKING:
@@ -86,7 +86,8 @@ def delete(
     with connection.client() as client:
         if files or kustomize:
             doomed, is_selected = [], matching(labels=selector)
-            for given in reversed(given_objects(files, kustomize, recursive=recursive, rules=False)):
+            described = with_effect(given_objects(files, kustomize, recursive=recursive, rules=False), connection, namespace)
+            for given in reversed(described):
                 metadata = in_namespace(given.obj, connection, namespace)["metadata"]
                 if is_selected(given.obj):
                     doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))

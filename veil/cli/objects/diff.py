@@ -8,7 +8,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.batches import Deed, several
-from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
 from veil.cli.usage_errors import explained
@@ -80,12 +80,12 @@ def diff(
     """
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
     from veil.cli.objects.differences import difference
-    from veil.client.kinds import of_object
+    from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
     from veil.manifest.git_sources import masked
     from veil.manifest.validation.validate import default
 
-    given = given_objects(files, kustomize, recursive=recursive)
+    given = with_effect(given_objects(files, kustomize, recursive=recursive), connection, namespace)
     objects = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
     made = {one.obj["metadata"]["name"] for one in objects if one.obj["kind"] == "Namespace"}
     changes: list[_Change] = []
@@ -105,7 +105,7 @@ def diff(
         except NotFound:
             if metadata.get("namespace") not in made:
                 raise
-            after = masked(default(obj))  # its namespace is made by the same manifests
+            after = obj if resource in ROLES else masked(default(obj))  # its namespace is made by the same manifests
         name = "/".join(part for part in (metadata.get("namespace", ""), resource.singular, metadata["name"]) if part)
         return _Change(obj, before is None, difference(before, after, name))
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from difflib import unified_diff
 from typing import Any
 
+from veil.manifest.schemas import ROLE_KINDS
 from veil.manifest.validation.explain import MASK
 from veil.manifest.values.yaml_text import as_yaml
 from veil.types import Obj
@@ -29,6 +30,9 @@ def _compared(obj: Obj | None) -> Obj:
         return {}
     metadata = {key: obj["metadata"][key] for key in _COMPARED if obj["metadata"].get(key)}
     whole = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj.get("spec") or {}}
+    if obj["kind"] in ROLE_KINDS:
+        del whole["spec"]
+        whole |= {name: obj[name] for name in ("rules", "subjects", "roleRef") if obj.get(name)}
     return {key: _copied(part) for key, part in whole.items()}
 
 
@@ -50,7 +54,7 @@ def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj)
     They are never shown: a next generation that nothing else would make tells it.
     """
     differ = before and after and before["metadata"].get("generation") != after["metadata"].get("generation")
-    if not differ or not new["spec"].get("credentials"):
+    if not differ or not new.get("spec", {}).get("credentials"):
         return False
     for obj, side in ((old, "before"), (new, "after")):
         obj["spec"]["credentials"] = dict.fromkeys(obj["spec"]["credentials"], f"{MASK} ({side})")

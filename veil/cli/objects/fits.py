@@ -7,7 +7,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
 from veil.cli.examples import examples
-from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.output import dump, progress
 from veil.printable import printable
 
@@ -62,7 +62,8 @@ def fits(
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")
-    given = filter(matching(labels=selector), (one.obj for one in given_objects(files, kustomize, recursive=recursive)))
+    described = with_effect(given_objects(files, kustomize, recursive=recursive), None, namespace)
+    given = filter(matching(labels=selector), (one.obj for one in described))
     objects = [in_namespace(obj, connection, namespace) for obj in given]
     asked, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))
     if not asked:

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -10,7 +10,7 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.output import print_warning
-from veil.errors import AlreadyExists, ConfigInvalid, FieldError, ManifestInvalid
+from veil.errors import AlreadyExists, ConfigInvalid, FieldError, Forbidden, ManifestInvalid
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
@@ -26,7 +26,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
     from veil.manifest.dialects import read_otherwise
-    from veil.manifest.schemas import ANCHORED_KINDS
+    from veil.manifest.schemas import APPLIED_KINDS
     from veil.manifest.validation.validate import read_given
 
     objects: list[GivenObject] = []
@@ -34,7 +34,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
     hint = ""
     for name, text in _texts(paths, recursive):
         try:
-            objects += read_given(text, name, kinds=ANCHORED_KINDS, left_out=print_warning, rules=rules)
+            objects += read_given(text, name, kinds=APPLIED_KINDS, left_out=print_warning, rules=rules)
             for difference in read_otherwise(text, name):
                 print_warning(difference)
         except ManifestInvalid as invalid:
@@ -42,7 +42,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
             hint = invalid.hint or hint
     if errors:
         raise ManifestInvalid(errors, hint=hint)
-    return sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"]))
+    return sorted(objects, key=lambda one: APPLIED_KINDS.index(one.obj["kind"]))
 
 
 def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
@@ -50,7 +50,9 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
 
     Raises ConfigInvalid when the first two differ.
     """
-    if obj["kind"] == "Namespace":
+    from veil.manifest.schemas import is_namespaced
+
+    if not is_namespaced(obj["kind"]):
         return obj
     own = obj["metadata"].get("namespace", "")
     if own and given and own != given:
@@ -59,6 +61,32 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
             hint="leave out -n, or change the manifest",
         )
     return {**obj, "metadata": {**obj["metadata"], "namespace": own or connection.namespace(given)}}
+
+
+def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
+    """Returns the objects without roles for ServiceAccounts, and warns of each.
+
+    Those that the node at ``connection`` stores are kept: the stored one may still count for a person.
+    """
+    from veil.manifest.roles import NO_TOKENS, is_for_accounts
+
+    kept, beside = [], [given.obj for given in objects]
+    for given in objects:
+        if is_for_accounts(given.obj, beside) and not (connection and _is_stored(given.obj, connection, namespace)):
+            print_warning(str(FieldError("kind", f"{given.obj['kind']} is left out: {NO_TOKENS}", given.file, given.line)))
+        else:
+            kept.append(given)
+    return kept
+
+
+def _is_stored(role: "Obj", connection: NodeConnection, namespace: str) -> bool:
+    """False for a user who may not read roles, as an editor who applies a chart."""
+    from veil.client.kinds import of_object
+
+    metadata = role["metadata"]
+    with connection.client() as client, suppress(Forbidden):
+        return bool(client.find(of_object(role), metadata["name"], metadata.get("namespace") or connection.namespace(namespace)))
+    return False
 
 
 @contextmanager

@@ -8,6 +8,7 @@ from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.problems import Problems, invalid
 from veil.manifest.schemas import DEFAULT_NAMESPACE
 from veil.manifest.values.located import Path
+from veil.manifest.values.selectors import dig
 
 _CONTAINERS = ("containers", "initContainers")
 
@@ -80,6 +81,8 @@ def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltOb
 def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
     """Yields the kind of each object that ``obj`` names, and where it does."""
     fields = dict(OF_OTHERS.get(obj.kind, {}))
+    if (role := dig(obj.value, ["roleRef", "kind"])) in ("Role", "ClusterRole"):
+        fields[role] = ("roleRef/name",)
     if pod := pod_of(obj.value):
         for kind, paths in OF_PODS.items():
             fields[kind] = (*fields.get(kind, ()), *(f"{pod}/{path}" for path in paths))

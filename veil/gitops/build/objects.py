@@ -21,8 +21,9 @@ from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import SUFFIXES
-from veil.manifest.schemas import ANCHORED_KINDS, identity_of
-from veil.manifest.validation.validate import NEEDLESS, GivenObject, validate
+from veil.manifest.roles import NO_TOKENS, is_for_accounts
+from veil.manifest.schemas import ANCHORED_KINDS, APPLIED_KINDS, ROLE_KINDS, identity_of
+from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate
 from veil.manifest.values.located import Located
 from veil.types import Obj
 
@@ -42,12 +43,14 @@ def build(
     ignore: Sequence[str] = (),
     namespace: str = "",
     needless: Callable[[FieldError], None] | None = None,
+    with_roles: bool = False,
 ) -> list[GivenObject]:
     """Returns the objects that the folder ``path`` of a commit describes, namespaces first; none for a folder without any.
 
     ``ignore``: files and folders below ``path`` that are no manifests, as .gitignore names them.
     ``namespace``: where objects go that name none; they are left without when it is empty.
     ``needless`` hears of each object that is left out because its kind is not needed here; without it they are errors.
+    Unless ``with_roles``, roles for ServiceAccounts are such objects, and roles for people are errors.
 
     Raises ManifestInvalid with all that is wrong, each with its file and line.
     """
@@ -58,10 +61,11 @@ def build(
         with building.problems.collected(where):
             objects = building.resource(*building.files.find(below("", path.strip("/"))), ())
         built = building.finished(objects, namespace, needless)
+        built = built if with_roles else building.without_roles(built, needless)
     except LimitExceeded as error:
         building.problems.add(FieldError(path="", message=error.message, file=path))
     building.problems.tell()
-    return sorted(built, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"]))
+    return sorted(built, key=lambda one: APPLIED_KINDS.index(one.obj["kind"]))
 
 
 def left_out(tree: Tree, path: str, *, ignore: Sequence[str] = ()) -> list[str]:
@@ -188,18 +192,29 @@ class _Building:
         for obj in followed(objects, self.problems):
             if obj.within and (obj.value["metadata"].get("annotations") or {}).get(LOCAL_CONFIG, "false") != "false":
                 continue
-            if needless is not None and obj.kind in NEEDLESS:
+            if needless is not None and obj.kind in NEEDLESS and obj.kind not in ROLE_KINDS:
                 needless(obj.error(("kind",), f"{obj.kind} {obj.name} is left out: {NEEDLESS[obj.kind]}"))
                 continue
             with self.problems.collected(obj):
-                valid = _in_namespace(validate(obj, kinds=ANCHORED_KINDS), namespace)
+                valid = _in_namespace(validate(obj, kinds=ROLE_KINDS if obj.kind in ROLE_KINDS else ANCHORED_KINDS), namespace)
                 other = first.setdefault(identity_of(valid), obj)
-                if other is not obj:
+                if other is not obj and not (obj.kind in ROLE_KINDS and other.value == obj.value):
                     also = f", and both are {valid['kind']}s: give one another name" if other.kind != obj.kind else ""
                     message = f"{other.kind} {obj.name} already exists, {_where(other, obj)}{also}"
                     raise invalid(obj, ("metadata", "name"), message)
                 built.append(GivenObject(valid, *obj.begins, written_as(obj.kind, valid)))
         return built
+
+    def without_roles(self, built: list[GivenObject], needless: Callable[[FieldError], None] | None) -> list[GivenObject]:
+        """Returns the other objects. A role for people is a problem: a commit that narrows it must not seem applied."""
+        roles = [given for given in built if given.obj["kind"] in ROLE_KINDS]
+        beside = [given.obj for given in roles]
+        for obj, file, line, _ in roles:
+            if needless is not None and is_for_accounts(obj, beside):
+                needless(FieldError("kind", f"{obj['kind']} {obj['metadata']['name']} is left out: {NO_TOKENS}", file, line))
+            else:
+                self.problems.add(FieldError("kind", refusal_of(obj["kind"]), file, line))
+        return [given for given in built if given.obj["kind"] not in ROLE_KINDS]
 
 
 def _in_namespace(obj: Obj, namespace: str) -> Obj:

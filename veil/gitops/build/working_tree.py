@@ -12,7 +12,7 @@ from veil.manifest.validation.validate import GivenObject
 
 
 def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[GivenObject]:
-    """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them.
+    """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them, and its roles.
 
     ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
 
@@ -28,7 +28,10 @@ def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None)
 
     needless = None if left_out is None else lambda error: left_out(str(named(error)))
     try:
-        return [one._replace(file=from_here(one.file)) for one in build(tree, tree.path_of(folder), needless=needless)]
+        return [
+            one._replace(file=from_here(one.file))
+            for one in build(tree, tree.path_of(folder), needless=needless, with_roles=True)
+        ]
     except ManifestInvalid as invalid:
         raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
 

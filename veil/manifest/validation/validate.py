@@ -15,7 +15,8 @@ from veil.manifest.fates.fields import NEEDS_KUBERNETES
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import load
-from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, Schema, identity_of, is_namespaced, schema
+from veil.manifest.roles import NO_TOKENS, read_role
+from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, ROLE_KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
 from veil.manifest.validation.quick_check import conforms
 from veil.manifest.validation.rules import broken_rules
@@ -66,17 +67,14 @@ _INSTEAD = {
 """Kinds of Kubernetes that nobody writes here, and the way out."""
 
 NEEDLESS = {
-    "ServiceAccount": "containers get no token for an API",
-    **dict.fromkeys(
-        ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"),
-        "containers get no token for an API, and roles for people are applied with kubectl",
-    ),
+    **dict.fromkeys(("ServiceAccount", *ROLE_KINDS), NO_TOKENS),
     "PodDisruptionBudget": "Veil drains nodes one replica at a time",
     "StorageClass": "persistent data is in directories of nodes",
 }
 """Kinds of Kubernetes without which everything runs as well here, and why."""
 
 _INSTEAD |= {kind: f"leave it out: {why}" for kind, why in NEEDLESS.items()}
+_INSTEAD |= dict.fromkeys(ROLE_KINDS, "leave it out here, and apply roles for people with `veil apply` or kubectl")
 
 REFUSED_KINDS = frozenset(_INSTEAD)
 """Kinds of Kubernetes that are known and not taken."""
@@ -123,7 +121,7 @@ def read_given(
     seen: dict[tuple[str, str, str], int] = {}
     for located in (one for document in load(text, file) for one in document.listed()):
         kind = _kind_of(located)
-        if left_out is not None and isinstance(kind, str) and kind in NEEDLESS:
+        if left_out is not None and isinstance(kind, str) and kind in NEEDLESS and kind not in kinds:
             left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
             continue
         try:
@@ -133,7 +131,7 @@ def read_given(
             faulty.append(kind)
             continue
         key = identity_of(obj)
-        if key in seen:
+        if key in seen and not (kind in ROLE_KINDS and any(obj == given.obj for given in objects)):
             errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {seen[key]}"))
             faulty.append(kind)
         seen.setdefault(key, located.line_of(("metadata", "name")))
@@ -157,6 +155,8 @@ def _kind_of(located: Located) -> object:
 def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = True) -> Obj:
     """Returns the object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
     kind = _kind_of(located)  # as the user wrote it
+    if kind in ROLE_KINDS and kind in kinds:
+        return read_role(located)
     located = in_our_form(replace(located, value=_without_nulls(located.value)))
     errors = list(_errors(located, kinds, rules=rules))
     if errors:
