@@ -15,6 +15,7 @@ from veil.access.roles import RoleKey
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
 from veil.api.access.actions import action_on
+from veil.api.access.pod_security import PodSecurity
 from veil.api.access.role_writes import RoleWrites, check_changeable
 from veil.api.access.secret_files import check_whole
 from veil.api.backups import check_rules, record_rules
@@ -37,6 +38,7 @@ from veil.channel.remarks import remark
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
+from veil.gitops.editors import is_marked
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
@@ -399,6 +401,8 @@ class Verbs:
     ) -> Written:
         new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
+        security = PodSecurity(self._store, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
+        new = security.marked(new, live)
         if kind.stored == "GitSource":
             new = with_finalizer(new)
         asked, new = new, autoscaled.with_count(new, live, self._store) if kind.scales else new
@@ -432,6 +436,7 @@ class Verbs:
                 warnings += _checked_change(kind, live, admitted, options, self._store)
         elif kind.anchored and live is not None:
             warnings += check_metadata(new, live, form=written_as(kind))
+        warnings += security.check_write(new, live) if kind.anchored and not status_only else ()
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}

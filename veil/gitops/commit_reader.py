@@ -11,6 +11,7 @@ from veil.client.kinds import GITSOURCES
 from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
 from veil.gitops import nested
 from veil.gitops.cluster import Cluster, together
+from veil.gitops.editors import sent_by, syncs_as_editor
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, whole
 from veil.gitops.status import digest_of, inventory_of, named
@@ -137,7 +138,7 @@ class CommitReader(Generic[R]):
         before = known.objects if known is not None else {}
 
         async def try_out(identity: Identity) -> DescribedObject:
-            obj, written_as = found[identity][0], found[identity][1].written_as
+            obj, written_as = sent_by(source, found[identity][0]), found[identity][1].written_as
             if identity in before and (before[identity].obj, before[identity].written_as) == (obj, written_as):
                 return before[identity]
             answer = await self._cluster.try_out(whole(obj, uid, identity, None), exists=identity in live, written_as=written_as)
@@ -185,7 +186,7 @@ def read_as(source: Obj) -> str:
 
 def _kept_as(source: Obj) -> str:
     """A writer chooses its source's uid, and its server the commit's name. So a kept commit names repository and namespace."""
-    return digest_of([read_as(source), source["spec"].get("url"), source["metadata"]["namespace"]])
+    return digest_of([read_as(source), source["spec"].get("url"), source["metadata"]["namespace"], syncs_as_editor(source)])
 
 
 def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity, tuple[Obj, Described]]:

@@ -22,6 +22,7 @@ from veil.errors import (
 from veil.gitops.autoscaled import overruled, with_counts
 from veil.gitops.cluster import Cluster, SyncApi, together
 from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, read_as, with_defaults
+from veil.gitops.editors import sent_by
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
@@ -122,7 +123,7 @@ class Syncer(Generic[R]):
             await report.drifted(commit, step.drifted)
             return
         await report.claims(commit, step.claimed)
-        inventory = await self._apply(described, step)
+        inventory = await self._apply(source, described, step)
         await self._remove(step)
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
         await report.synced(
@@ -204,7 +205,7 @@ class Syncer(Generic[R]):
 
     # writing
 
-    async def _apply(self, described: ReadCommit, step: SyncPlan) -> dict[Identity, str]:
+    async def _apply(self, source: Obj, described: ReadCommit, step: SyncPlan) -> dict[Identity, str]:
         """Sends what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
         changed = {identity_of(obj): (obj, False) for obj in step.create} | {identity_of(obj): (obj, True) for obj in step.change}
         written: dict[Identity, Obj] = {}
@@ -212,7 +213,9 @@ class Syncer(Generic[R]):
 
         async def write(identity: Identity) -> Obj:
             obj, exists = changed[identity]
-            return await self._cluster.write(obj, exists=exists, written_as=described.objects[identity].written_as)
+            return await self._cluster.write(
+                sent_by(source, obj), exists=exists, written_as=described.objects[identity].written_as
+            )
 
         for kinds in APPLIED_TOGETHER:
             turn = [identity for identity in changed if identity[0] in kinds]

@@ -53,7 +53,7 @@ LIMITS = [
     (manifest({"hostUsers": False}, "CronJob"), "spec.jobTemplate.spec.template.spec.hostUsers"),
     (at(manifest({}), "spec template", {APPARMOR: "localhost/strict"}), "apparmor"),
     (manifest({}, "Pod", {APPARMOR: "runtime/default"}), "apparmor"),
-    (at(plain("Namespace"), "", {ENFORCE: "restricted"}, "labels"), "Pod Security Standard"),
+    (at(plain("Namespace"), "", {ENFORCE: "strict"}, "labels"), "Pod Security Standard"),
     (service({"haproxy.org/allow-list": "192.0.2.0/24"}), "through an Ingress"),
     (service({"konghq.com/plugins": "login"}), "through an Ingress"),
     (service({"cloud.google.com/backend-config": "{}"}), "through an Ingress"),
@@ -71,9 +71,9 @@ def test_a_limit_is_refused_unless_it_is_stored(obj: Obj, said: str) -> None:
 
 
 def test_a_stored_limit_cannot_be_narrowed() -> None:
-    baseline, restricted = (ours(at(plain("Namespace"), "", {ENFORCE: level}, "labels")) for level in ("baseline", "restricted"))
-    with pytest.raises(ManifestInvalid, match="Pod Security Standard"):
-        admissible(restricted, baseline, "Strict")
+    wide, narrow = (ours(at(plain("Namespace"), "", {"openshift.io/node-selector": nodes})) for nodes in ("a=b", "a=b,c=d"))
+    with pytest.raises(ManifestInvalid, match="selects no nodes"):
+        admissible(narrow, wide, "Strict")
 
 
 def test_a_stored_cronjob_with_a_limit_still_runs() -> None:

@@ -9,11 +9,15 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.doubles.manifests import a_claim, a_pod_owner, with_ending_claims
+from tests.doubles.roles import a_binding, asking
 from tests.unit.controllers.gitsource_doubles import MemoryGit
-from veil.client.kinds import CLAIMS, GITSOURCES, STATEFULSETS, WORKLOADS
+from veil.client.kinds import CLAIMS, GITSOURCES, NAMESPACES, STATEFULSETS, WORKLOADS
+from veil.client.requests import MERGE
 from veil.gitops.cluster import Cluster
+from veil.gitops.editors import AS_EDITOR, is_marked
 from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
+from veil.manifest.pod_security import ENFORCE
 from veil.manifest.validation.validate import validate_object
 from veil.types import Obj
 
@@ -211,3 +215,31 @@ async def test_a_deleted_source_takes_no_data_along(site: Site) -> None:
     await site.sync(a_workload(), with_ending_claims(a_pod_owner("StatefulSet", data="1Gi")), validate_object(a_claim()))
     await site.syncer.remove_all(await site.controllers.get(GITSOURCES, "shop", "default"))
     assert [obj["metadata"]["name"] for obj in site.node.writer.deleted] == ["hello"]
+
+
+async def test_a_source_has_the_pod_security_of_the_user_who_chose_its_repository(site: Site) -> None:
+    async def edit(change: Obj) -> None:
+        assert await api.code("PATCH", GITSOURCES.path("default", "shop"), change, user="eve", form=MERGE) == 200
+
+    def with_host_pid(name: str) -> Obj:
+        return a_workload(name, template=a_workload()["spec"]["template"] | {"hostPID": True})
+
+    async with asking(site.node.socket) as api:
+        await api.create(a_binding("eve", "edit"))
+        await edit({"spec": {"suspend": False, "interval": "2m"}})
+        await site.sync(*(kept := [with_host_pid("hello"), a_gitsource("inner")]))
+        await edit({"spec": {"ignore": ["*.md"]}})
+        await edit({"metadata": {"labels": {AS_EDITOR: None}}})
+    await site.sync(*kept)
+    assert is_marked(await site.people.get(GITSOURCES, "inner", "default"))
+    written = len(site.node.writer.applied)
+    await site.ready()
+    assert len(site.node.writer.applied) == written, "the label is no drift"
+    site.git.push(*kept, with_host_pid("eve"))
+    assert "violates PodSecurity" in (await site.ready())["message"]
+    await site.people.patch(NAMESPACES, "default", {"metadata": {"labels": {ENFORCE: "privileged"}}})
+    assert (await site.ready())["status"] == "True"
+    assert not is_marked(await site.live("eve"))
+    await site.people.patch(NAMESPACES, "default", {"metadata": {"labels": {ENFORCE: None}}})
+    await site.people.delete(WORKLOADS, "eve", "default")
+    assert "violates PodSecurity" in (await site.ready())["message"], "a commit that was read before is judged again"

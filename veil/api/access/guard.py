@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
@@ -30,6 +30,8 @@ class Permit:
 
     caller: Caller
     ended: asyncio.Event
+    conditions: list[Callable[[], bool]] = field(default_factory=list)
+    """A route adds what else has to stay true while it answers."""
 
 
 PERMIT = web.RequestKey("permit", Permit)
@@ -69,7 +71,7 @@ class Guard:
 
         def is_permitted() -> bool:
             try:
-                return self._judge(request, action) == within
+                return self._judge(request, action) == within and all(holds() for holds in permit.conditions)
             except VeilError:
                 return False
 

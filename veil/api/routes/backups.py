@@ -2,6 +2,7 @@
 
 from aiohttp import web
 
+from veil.api.access.pod_security import PodSecurity
 from veil.api.access.redacted_backups import NOT_LISTED, report_for_guests
 from veil.api.access.secret_files import reads_secrets
 from veil.api.backups import BackupSource
@@ -50,6 +51,7 @@ class BackupRoutes:
 
     async def _restore(self, request: web.Request) -> web.Response:
         source, namespace, name = self._asked(request)
+        PodSecurity(self._backend.sources.store, self._backend.of(request).caller, namespace).check_claim(name)
         if (confirm := request.query.get("confirm", "false")) not in ("true", "false"):
             raise InvalidInput(f"confirm: {confirm!r} is neither true nor false", hint="write confirm=true, or leave it out")
         return reply(await source.restore(namespace, name, request.query.get("at", ""), confirmed=confirm == "true"))

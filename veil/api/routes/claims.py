@@ -2,6 +2,7 @@
 
 from aiohttp import web
 
+from veil.api.access.pod_security import PodSecurity
 from veil.api.kinds import CLAIM
 from veil.api.kubernetes.views import served
 from veil.api.routes.backend import Backend
@@ -26,6 +27,7 @@ class ClaimRoutes:
     async def _undelete(self, request: web.Request) -> web.Response:
         if "dryRun" in request.query:
             raise InvalidInput("dryRun: taking a claim back has no dry run", hint="`veil get pvc` changes nothing")
-        sources = self._backend.sources
-        claim = await sources.writer.undelete(request.match_info["namespace"], request.match_info["name"])
+        sources, namespace, name = self._backend.sources, request.match_info["namespace"], request.match_info["name"]
+        PodSecurity(sources.store, self._backend.of(request).caller, namespace).check_claim(name)
+        claim = await sources.writer.undelete(namespace, name)
         return reply(served(self._backend.caller, CLAIM, claim, sources.store))

@@ -7,6 +7,8 @@ from aiohttp import web
 
 from veil.api.access import rights
 from veil.api.access.actions import action_on
+from veil.api.access.guard import PERMIT
+from veil.api.access.pod_security import PodSecurity
 from veil.api.kinds import POD
 from veil.api.kubernetes.scales import change_of, scale_of
 from veil.api.routes.backend import Backend
@@ -88,6 +90,9 @@ class Subresources:
             if self._sources.uplinks is None:
                 raise NotFound("this node attaches to no uplinks")
             return await uplinks.respond(request, self._sources.uplinks, instance, self._backend.closing)
+        may_go_on = PodSecurity(self._sources.store, self._caller, instance["metadata"]["namespace"]).check_session(instance)
+        if PERMIT in request:
+            request[PERMIT].conditions.append(may_go_on)
         if target.subresource == "portforward":
             return await forwards.respond(
                 request, partial(self._sources.execs.open_port, instance, user=user), self._backend.closing

@@ -36,7 +36,6 @@ class NameFate(NamedTuple):
 
 _REFUSED, _IGNORED = Treatment.REFUSED, Treatment.IGNORED
 _NO_MESH = Fate(_IGNORED, "Veil adds no sidecar to a pod", ("false", "disabled"))
-_NO_STANDARD = "Veil checks no Pod Security Standard"
 
 NAMES = (
     NameFate("Pod", ("container.apparmor.security.beta.kubernetes.io/*",), Fate(_REFUSED, APPARMOR, ("unconfined",))),
@@ -47,8 +46,8 @@ NAMES = (
     ),
     NameFate(
         "Namespace",
-        ("pod-security.kubernetes.io/enforce",),
-        Fate(_REFUSED, f"{_NO_STANDARD}: remove it, and check the manifests before you apply them", ("privileged",)),
+        ("pod-security.kubernetes.io/*-version",),
+        Fate(_IGNORED, "Veil has one version of each Pod Security Standard", ("latest",)),
     ),
     NameFate(
         "Namespace",
@@ -57,8 +56,8 @@ NAMES = (
     ),
     NameFate(
         "Namespace",
-        ("pod-security.kubernetes.io/warn", "pod-security.kubernetes.io/audit"),
-        Fate(_IGNORED, _NO_STANDARD, ("privileged",)),
+        ("pod-security.kubernetes.io/audit",),
+        Fate(_IGNORED, "the access log has no entries for Pod Security: use the label warn", ("privileged",)),
     ),
     NameFate("Namespace", ("istio-injection", "linkerd.io/inject"), _NO_MESH),
     NameFate("Pod", ("sidecar.istio.io/inject", "linkerd.io/inject", "vault.hashicorp.com/agent-inject"), _NO_MESH),

@@ -7,10 +7,15 @@ node, which has the stored object, can judge this.
 from typing import Any, NamedTuple
 
 from veil.manifest import own_names
+from veil.manifest.claims import own_volumes
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
 from veil.manifest.kubernetes.forms import asked_in_vain
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.network import access_limits
+from veil.manifest.pod_security import wrong_labels
 from veil.manifest.values.located import Path
+from veil.manifest.values.quantity import parse_bytes
 from veil.types import Obj
 
 
@@ -25,7 +30,19 @@ class LostLimit(NamedTuple):
 def lost_limits(obj: Obj) -> list[LostLimit]:
     """Returns those of a valid object, by their places in Kubernetes' form. Annotations below veil.dev/ are left out."""
     found = [LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in asked_in_vain(obj) if one.is_refused]
+    if obj["kind"] == "Namespace":
+        found += [LostLimit(*label) for label in wrong_labels(obj)]
+    found += zero_sizes(obj)
     return found + [LostLimit(*one) for one in (access_limits.of_service(obj) if obj["kind"] == "Service" else ())]
+
+
+def zero_sizes(obj: Obj) -> list[LostLimit]:
+    """Returns the claims of a valid object that have the size 0, which limits nothing."""
+    message = "must be greater than zero: write the most that the claim may hold, such as 1Gi"
+    if obj["kind"] == CLAIM and obj.get("spec") and not parse_bytes(size_of(obj["spec"])):
+        return [LostLimit(("spec", "resources", "requests", "storage"), message)]
+    sizes = own_volumes((obj.get("spec") or {}).get("workload") or obj)
+    return [LostLimit(("spec",), f"the size of {name} {message}") for name, size in sizes.items() if not parse_bytes(size)]
 
 
 def misplaced_limits(obj: Obj) -> list[LostLimit]:

@@ -21,6 +21,7 @@ from veil.manifest.kubernetes.once import needing_isolation, once_field, once_fi
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import access_limits, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions
+from veil.manifest.pod_security import template_in
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
@@ -29,7 +30,7 @@ from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
 from veil.manifest.values.container_resources import PARSERS, asked
 from veil.manifest.values.located import Path
-from veil.manifest.values.quantity import QUANTITY_MAX
+from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes
 from veil.types import metadata_of
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body
@@ -463,6 +464,8 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
     yield from own_names.remarks(obj)
     yield from _without_network(obj)
     yield from _revealing_policy(obj)
+    yield from _zero_limits(obj)
+    yield from _unasked_gpus(obj)
     yield from _unheard_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
     yield from _mounted_by_operators(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
     for index, container in enumerate(obj["spec"]["template"]["containers"] if obj["kind"] == "Workload" else ()):
@@ -502,6 +505,30 @@ def _revealing_policy(obj: dict[str, Any]) -> Iterator[Broken]:
     if policy in _AHEAD:
         reveals = f"({policy}) reveals {_AHEAD[policy]}, and whether that node has room: BinPack and Spread reveal less"
         yield (*where, "placement", "policy"), reveals
+
+
+def _zero_limits(obj: dict[str, Any]) -> Iterator[Broken]:
+    """Yields a remark for each limit of 0, which is none, as in Kubernetes."""
+    template, remark = template_in(obj), "is 0, which means no limit: write the most that it may use"
+    where: Path = ("spec", "workload", "spec", "template") if obj["kind"] == "CronJob" else ("spec", "template")
+    for index, volume in enumerate(template.get("volumes", ())):
+        if not parse_bytes(volume.get("emptyDir", {}).get("sizeLimit", 1)):
+            yield (*where, "volumes", index, "emptyDir", "sizeLimit"), remark
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, ())):
+            for name, value in (container.get("resources", {}).get("limits") or {}).items():
+                if name != "nvidia.com/gpu" and not PARSERS[name](value):
+                    yield (*where, kind, index, "resources", "limits", name), remark
+
+
+def _unasked_gpus(obj: dict[str, Any]) -> Iterator[Broken]:
+    template = template_in(obj)
+    where: Path = ("spec", "workload", "spec", "template") if obj["kind"] == "CronJob" else ("spec", "template")
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, ())):
+            for number, variable in enumerate(container.get("env", ())):
+                if variable["name"] == "NVIDIA_VISIBLE_DEVICES" and variable.get("value") != "void":
+                    yield (*where, kind, index, "env", number), "is ignored: a container gets GPUs by the resource nvidia.com/gpu"
 
 
 def _mounted_by_operators(template: dict[str, Any]) -> Iterator[Broken]:

@@ -161,6 +161,7 @@ async def test_streams_end_with_their_permission(
 ) -> None:
     monkeypatch.setattr(guard, "RECHECK_S", 0.01)
     await api.create(binding := a_binding("ada", "edit"))
+    await api.ask("POST", WORKLOADS.path("default"), a_workload())
     served.logs.lines["hello-1-0"], ada = [b"first\n"], {"Authorization": "Bearer ada"}
     async with (
         api.session.get(f"{POD_LIST}?watch=1", headers=ada) as watch,

@@ -1,0 +1,240 @@
+"""Keeps a namespace's editors from the machines, and holds every writer to the namespace's Pod Security labels.
+
+An *editor* is any user who may not change the Namespace. Without the label ``enforce``, editors have the level ``baseline``
+and the others have no limit. A *host workload* breaks that level. Editors may stop one, but they get no program into it: neither
+by its template, nor by a shell, nor by what it mounts.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from veil.access.rules import ApiAction
+from veil.api.ports import Caller
+from veil.client.kinds import GROUP
+from veil.errors import Forbidden
+from veil.gitops import editors
+from veil.manifest import autoscalers, own_names
+from veil.manifest.backups import backup_rules
+from veil.manifest.claims import as_own, claims_of
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
+from veil.manifest.kubernetes.forms import FORMS
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.pod_security import (
+    BASELINE,
+    MALFORMED,
+    PRIVILEGED,
+    WARN,
+    WITH_TEMPLATES,
+    level_of,
+    opening_command,
+    template_in,
+    violations,
+)
+from veil.manifest.references import references
+from veil.manifest.validation.lost_limits import is_run, zero_sizes
+from veil.manifest.validation.validate import default
+from veil.objects import revisions
+from veil.rollout.instance import desired_of, observed_of
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+NAMED_MAX = 5
+"""How many workloads a warning names."""
+
+
+class PodSecurity:
+    """Judges one request in one namespace. With ``as_editor`` the caller acts for an editor."""
+
+    def __init__(self, store: ObjectStore, caller: Caller, namespace: str, *, as_editor: bool = False) -> None:
+        self._store = store
+        self._caller = caller
+        self._name = namespace
+        self._as_editor = as_editor
+
+    @property
+    def _namespace(self) -> Obj | None:
+        return self._store.find("Namespace", "", self._name)
+
+    @property
+    def _is_editor(self) -> bool:
+        return self._as_editor or not any(
+            self._caller.may(ApiAction(verb=verb, group=group, resource="namespaces", namespace=self._name, name=self._name))
+            for verb in ("patch", "update")
+            for group in ("", GROUP)
+        )
+
+    @property
+    def _is_confined(self) -> bool:
+        return level_of(self._namespace) != PRIVILEGED and self._is_editor
+
+    def marked(self, new: Obj, live: Obj | None) -> Obj:
+        """Returns what is stored of ``new``: a GitSource with the label of an editor who chose its repository."""
+        if new["kind"] != "GitSource":
+            return editors.with_mark(new, wanted=False)
+        if not self._is_editor:
+            return new
+        is_operators = live is not None and not editors.syncs_as_editor(live) and editors.follows_the_same(default(new), live)
+        return editors.with_mark(new, wanted=self._as_editor or not is_operators)
+
+    def check_write(self, new: Obj, live: Obj | None) -> tuple[str, ...]:
+        """Returns the warnings for a write of a valid object. Raises Forbidden."""
+        if new["kind"] == "Namespace":
+            return self._running_on(new, live) if live else ()
+        if new["kind"] == "GitSource" and live and editors.is_marked(new) and not editors.is_marked(live):
+            return (f"this GitSource has an editor's Pod Security until an operator removes its label {editors.AS_EDITOR}",)
+        if live is not None and _adds_nothing(new, live):
+            return ()
+        if live is None and self._is_editor and (sizes := zero_sizes(new)):  # any writer can label a Workload as a run
+            raise Forbidden(sizes[0].message)
+        level = level_of(self._namespace)
+        if self._is_confined:
+            for reading in _readings(new):
+                self._check_level(reading, level or BASELINE)
+                self._check_unused(reading)
+            self._check_hooks(new, live)
+        elif not self._is_run(new, level):
+            self._check_level(new, level)
+        warned = level_of(self._namespace, WARN)
+        faults = violations(new, warned)
+        return (f'would violate PodSecurity "{warned}:latest": {", ".join(faults)}',) if faults else ()
+
+    def check_claim(self, name: str) -> None:
+        """Raises Forbidden if the caller may not replace the data of that claim."""
+        if self._is_confined:
+            self._check_unused({"kind": CLAIM, "metadata": {"name": name}})
+
+    def check_session(self, instance: Obj) -> Callable[[], bool]:
+        """Returns a test of whether a shell or a port into the Instance may go on. Raises Forbidden if it may not begin."""
+        workload, name = self._workload_of(instance), instance["metadata"]["name"]
+        if workload is not None and not violations(workload):
+            return lambda: True
+        if self._is_confined:
+            raise self._refusal(f"{name} has {', '.join(violations(workload))}") if workload else _unknown(name)
+        return lambda: not self._is_confined
+
+    def _is_run(self, obj: Obj, level: str) -> bool:
+        """True if the object asks for no more than its CronJob, which keeps running under a new level."""
+        cronjob = self._store.find("CronJob", self._name, obj["metadata"]["labels"][LABEL_CRONJOB]) if is_run(obj) else None
+        return cronjob is not None and set(violations(obj, level)) <= set(violations(cronjob, level))
+
+    def _check_level(self, obj: Obj, level: str) -> None:
+        if faults := violations(obj, level):
+            raise Forbidden(
+                f'{obj["metadata"]["name"]} violates PodSecurity "{level}:latest": {", ".join(faults)}. Change that, or have '
+                f"an operator run {opening_command(self._name)}"
+            )
+
+    def _check_unused(self, obj: Obj) -> None:
+        """Raises Forbidden if a host workload reads the object, shares a claim with it, or is scaled by it."""
+        with suppress(*MALFORMED):  # only a reading of annotations can be, and that never passes the schema
+            if obj["kind"] not in ("ConfigMap", "Secret", CLAIM, autoscalers.KIND) and not claims_of(_as_workload(obj), 0):
+                return
+        if obj["kind"] != autoscalers.KIND and not all(map(template_in, self._store.list("CronJob", self._name))):
+            raise Forbidden(
+                f"this node cannot read the CronJobs, so it cannot tell whether PodSecurity opens this {obj['kind']} to editors",
+                hint="ask one of the namespace's home nodes",
+            )
+        for workload in self._host_workloads():
+            with suppress(*MALFORMED):  # no node runs such a template
+                if used := _used_by(workload, obj):
+                    name, faults = workload["metadata"]["name"], ", ".join(violations(workload))
+                    raise self._refusal(f"{used} belongs to {name}, which has {faults}")
+
+    def _check_hooks(self, new: Obj, live: Obj | None) -> None:
+        """A backup's hook is a shell in whatever has the claim, and an Instance can outlast its template."""
+        if _hooks(new) - (_hooks(live) if live else set()):
+            for instance in self._instances():
+                if self._workload_of(instance) is None:
+                    raise _unknown(instance["metadata"]["name"])
+
+    def _refusal(self, what: str) -> Forbidden:
+        """Puts the way out into the message: a GitSource's status and the console show no hint."""
+        return Forbidden(
+            f"{what}, so PodSecurity closes it to editors. Have an operator do this, or run {opening_command(self._name)}"
+        )
+
+    def _host_workloads(self) -> Iterator[Obj]:
+        """Yields the stored ones, and their earlier versions that still run."""
+        stored = [obj for kind in WITH_TEMPLATES for obj in self._store.list(kind, self._name)]
+        running = {id(workload): workload for workload in map(self._workload_of, self._instances()) if workload}
+        return filter(violations, (*stored, *running.values()))
+
+    def _instances(self) -> list[Obj]:
+        return [instance for instance in self._store.list("Instance", self._name) if not observed_of(instance).has_ended]
+
+    def _workload_of(self, instance: Obj) -> Obj | None:
+        """Returns the Workload with the template that the Instance runs; None if this node lacks that."""
+        workload = self._store.find("Workload", self._name, instance["spec"]["workload"])
+        if workload and template_in(workload) and desired_of(workload).generation == instance["spec"]["generation"]:
+            return workload
+        revision = revisions.of_instance(self._store, instance)
+        return revision["spec"]["workload"] if revision else None
+
+    def _running_on(self, namespace: Obj, before: Obj) -> tuple[str, ...]:
+        """Warns of what a Namespace's new level forbids, and does not end."""
+        if level_of(namespace) == level_of(before):
+            return ()
+        level = level_of(namespace) or BASELINE
+        stored = [obj for kind in WITH_TEMPLATES for obj in self._store.list(kind, namespace["metadata"]["name"])]
+        names = sorted(obj["metadata"]["name"] for obj in stored if violations(obj, level))
+        listed = ", ".join(names[:NAMED_MAX]) + (", and more that `veil doctor` lists" if names[NAMED_MAX:] else "")
+        return (f'these violate PodSecurity "{level}:latest", and run until you delete them: {listed}',) if names else ()
+
+
+def _unknown(instance: str) -> Forbidden:
+    return Forbidden(
+        f"this node lacks the template of {instance}, so it cannot tell whether PodSecurity opens that pod to editors",
+        hint="ask one of the namespace's home nodes, or wait until that pod is replaced",
+    )
+
+
+def _adds_nothing(new: Obj, live: Obj) -> bool:
+    """True if a write at most stops replicas or runs, or changes metadata that no program depends on."""
+    spec, before = dict(new.get("spec") or {}), dict(live.get("spec") or {})
+    stopping = [name for name in ("paused", "suspend") if spec.get(name)]
+    if spec.get("replicas", 0) < before.get("replicas", 0):
+        stopping.append("replicas")
+    ignored = dict.fromkeys(stopping)
+    return spec | ignored == before | ignored and _own_annotations(new) == _own_annotations(live)
+
+
+def _own_annotations(obj: Obj) -> Obj:
+    return {name: text for name, text in (obj["metadata"].get("annotations") or {}).items() if name.startswith(own_names.PREFIX)}
+
+
+def _readings(obj: Obj) -> Iterator[Obj]:
+    """Yields the object, and what an operator's patch would store: Kubernetes' forms take fields from annotations."""
+    yield obj
+    if not template_in(obj):
+        return
+    for form in FORMS:
+        if form.stored == obj["kind"] and form.holds(obj):
+            yield form.read(form.show({name: part for name, part in obj.items() if name != "status"}))
+    if obj["kind"] == "CronJob":
+        yield from _readings(_as_workload(obj))
+
+
+def _as_workload(obj: Obj) -> Obj:
+    return workload_for(obj, obj["metadata"]["name"]) if obj["kind"] == "CronJob" else obj
+
+
+def _used_by(host: Obj, obj: Obj) -> str:
+    """Names what a host workload would get from ``obj``; empty for nothing."""
+    kind, name, host = obj["kind"], obj["metadata"]["name"], _as_workload(host)
+    if kind in WITH_TEMPLATES:
+        claims = [claim for claim in claims_of(_as_workload(obj), 0) if _names(host, CLAIM, claim)]
+        claims += [claim for claim in claims_of(host, 0) if _names(_as_workload(obj), CLAIM, claim)]
+        return f"{CLAIM} {claims[0]}" if claims else ""
+    is_used = autoscalers.target_name(obj) == host["metadata"]["name"] if kind == autoscalers.KIND else _names(host, kind, name)
+    return f"{kind} {name}" if is_used else ""
+
+
+def _names(workload: Obj, kind: str, name: str) -> bool:
+    """True if the template names that object, or if it is the own claim of any replica."""
+    if kind == CLAIM and as_own(workload, name):
+        return True
+    return any((reference.kind, reference.name) == (kind, name) for reference in references(template_in(workload)))
+
+
+def _hooks(obj: Obj) -> set[tuple[str, ...]]:
+    return {(rule.hook_container, *rule.hook) for rule in backup_rules(obj).values() if rule.hook}

@@ -1,0 +1,75 @@
+"""Lists stored objects that have more of a machine than their namespace's editors would get today."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+import msgspec
+
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.blocking import BlockingClient
+from veil.client.kinds import CLAIMS, CRONJOBS, GITSOURCES, GROUP, NAMESPACES, WORKLOADS, Resource
+from veil.client.requests import PERMITTED, Call
+from veil.errors import Forbidden, NotFound
+from veil.gitops.editors import AS_EDITOR, is_marked
+from veil.manifest.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
+from veil.manifest.validation.lost_limits import zero_sizes
+from veil.types import Obj
+
+_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+
+
+def findings(client: BlockingClient) -> Iterator[CheckResult]:
+    """Yields the results for the namespaces in which the caller may write. Raises what the client raises."""
+    objects: dict[str, list[Obj]] = {}
+    for resource in (WORKLOADS, CRONJOBS, GITSOURCES, CLAIMS):
+        for obj in _listed(client, resource):
+            objects.setdefault(obj["metadata"]["namespace"], []).append(obj)
+    for namespace in _listed(client, NAMESPACES):
+        name = namespace["metadata"]["name"]
+        results = list(_of_namespace(namespace, objects.get(name, [])))
+        if results and _may_write(client, name):
+            yield from results
+
+
+def _of_namespace(namespace: Obj, objects: list[Obj]) -> Iterator[CheckResult]:
+    name, level = namespace["metadata"]["name"], level_of(namespace) or BASELINE
+    beyond = [f"{_named(obj)} ({', '.join(faults)})" for obj in objects if (faults := violations(obj, level))]
+    if beyond:
+        yield CheckResult(
+            "PodSecurity",
+            Level.WARN,
+            f"in namespace {name} these go beyond the level {level}, and keep running: {', '.join(beyond)}",
+            f"delete those that you do not know; if the namespace's editors may use the machines, run {opening_command(name)}",
+        )
+    sources = [_named(obj) for obj in objects if obj["kind"] == GITSOURCES.kind and not is_marked(obj)]
+    if sources and not level_of(namespace):
+        yield CheckResult(
+            "PodSecurity",
+            Level.OK,
+            f"in namespace {name} these sync as {PRIVILEGED}, unless you label them {AS_EDITOR}=true: {', '.join(sources)}",
+        )
+    if claims := [_named(obj) for obj in objects if obj["kind"] == CLAIMS.kind and zero_sizes(obj)]:
+        yield CheckResult(
+            "ClaimSizes",
+            Level.WARN,
+            f"in namespace {name} these have the size 0: {', '.join(claims)}",
+            "raise their sizes: they have no limit on their owner's nodes, and no room on others",
+        )
+
+
+def _named(obj: Obj) -> str:
+    return f"{obj['kind'].lower()}/{obj['metadata']['name']}"
+
+
+def _listed(client: BlockingClient, resource: Resource) -> list[Obj]:
+    with suppress(Forbidden, NotFound):  # a role may read only Nodes, and an older node lacks some kinds
+        return list(client.send(Call(method="GET", path=resource.path(), query={PERMITTED: "true"}))["items"])
+    return []
+
+
+def _may_write(client: BlockingClient, namespace: str) -> bool:
+    action = {"verb": "delete", "group": GROUP, "resource": WORKLOADS.plural, "namespace": namespace}
+    body = msgspec.json.encode({"spec": {"resourceAttributes": action}})
+    with suppress(Forbidden, NotFound):
+        return bool(client.send(Call(method="POST", path=_REVIEWS, body=body))["status"]["allowed"])
+    return False
