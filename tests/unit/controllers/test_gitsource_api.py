@@ -17,7 +17,7 @@ from veil.gitops.cluster import Cluster
 from veil.gitops.editors import AS_EDITOR, is_marked
 from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
-from veil.manifest.pod_security import ENFORCE
+from veil.manifest.validation.pod_security import ENFORCE
 from veil.manifest.validation.validate import validate_object
 from veil.types import Obj
 

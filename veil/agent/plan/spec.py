@@ -272,8 +272,10 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
         namespace=desired.namespace,
         line=desired.line,
         nfs=surroundings.nfs if desired.own else lambda export: None,
-        own=desired.own,
     )
+    for name, volume in volumes.items():
+        if volume.kind is VolumeKind.CLAIM and not volume.limit_bytes and not desired.own:
+            volumes[name] = replace(volume, limit_bytes=1)  # the chain accepts the size 0, which would mean no limit
     own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
     others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
     hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")

@@ -121,14 +121,13 @@ def volumes_of(
     namespace: str = "",
     line: str = "",
     nfs: Callable[[str], Path | None] = lambda export: None,
-    own: bool = False,
 ) -> dict[str, Volume]:
     """Returns the template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data.
 
     ``nfs`` says where the node has what an NFS server gives, as far as the Instance may have it.
 
     PersistentVolumeClaims that it names are those of ``namespace`` and ``line``, whatever it says. ``found`` has
-    what the chain says of them. A claim of the size 0 has no limit in the operator's ``own`` namespaces, and no room in others.
+    what the chain says of them.
 
     Raises KeyError, TypeError, ValueError, InvalidInput.
     """
@@ -156,8 +155,6 @@ def volumes_of(
         limit = 0 if size is None else parse_bytes(size)
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
             source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
-        if kind is VolumeKind.CLAIM and not own:
-            limit = max(limit, 1)
         is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
         volumes[name] = Volume(
             name=name,

@@ -19,7 +19,9 @@ from veil.manifest.claims import as_own, claims_of
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
 from veil.manifest.kubernetes.forms import FORMS
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.pod_security import (
+from veil.manifest.references import references
+from veil.manifest.validation.lost_limits import is_run, zero_sizes
+from veil.manifest.validation.pod_security import (
     BASELINE,
     MALFORMED,
     PRIVILEGED,
@@ -30,8 +32,6 @@ from veil.manifest.pod_security import (
     template_in,
     violations,
 )
-from veil.manifest.references import references
-from veil.manifest.validation.lost_limits import is_run, zero_sizes
 from veil.manifest.validation.validate import default
 from veil.objects import revisions
 from veil.rollout.instance import desired_of, observed_of

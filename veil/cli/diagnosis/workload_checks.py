@@ -11,8 +11,8 @@ from veil.client.kinds import CLAIMS, CRONJOBS, GITSOURCES, GROUP, NAMESPACES, W
 from veil.client.requests import PERMITTED, Call
 from veil.errors import Forbidden, NotFound
 from veil.gitops.editors import AS_EDITOR, is_marked
-from veil.manifest.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
 from veil.manifest.validation.lost_limits import zero_sizes
+from veil.manifest.validation.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
 from veil.types import Obj
 
 _REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"

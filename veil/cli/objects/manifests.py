@@ -68,7 +68,7 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
 
     Those that the node at ``connection`` stores are kept: the stored one may still count for a person.
     """
-    from veil.manifest.roles import NO_TOKENS, is_for_accounts
+    from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
 
     kept, beside = [], [given.obj for given in objects]
     for given in objects:

@@ -21,8 +21,8 @@ from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import SUFFIXES
-from veil.manifest.roles import NO_TOKENS, is_for_accounts
 from veil.manifest.schemas import ANCHORED_KINDS, APPLIED_KINDS, ROLE_KINDS, identity_of
+from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
 from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate
 from veil.manifest.values.located import Located
 from veil.types import Obj

@@ -13,7 +13,7 @@ from veil.manifest.kubernetes.forms import asked_in_vain
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.network import access_limits
-from veil.manifest.pod_security import wrong_labels
+from veil.manifest.validation.pod_security import wrong_labels
 from veil.manifest.values.located import Path
 from veil.manifest.values.quantity import parse_bytes
 from veil.types import Obj

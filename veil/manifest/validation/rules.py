@@ -21,13 +21,13 @@ from veil.manifest.kubernetes.once import needing_isolation, once_field, once_fi
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import access_limits, http_routes, ingresses, network_policies, node_ports
 from veil.manifest.placement import contradictions
-from veil.manifest.pod_security import template_in
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
 from veil.manifest.sidecars import SMALLER, is_sidecar, larger
 from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
+from veil.manifest.validation.pod_security import template_in
 from veil.manifest.values.container_resources import PARSERS, asked
 from veil.manifest.values.located import Path
 from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes

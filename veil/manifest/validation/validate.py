@@ -15,10 +15,10 @@ from veil.manifest.fates.fields import NEEDS_KUBERNETES
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import load
-from veil.manifest.roles import NO_TOKENS, read_role
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, ROLE_KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
 from veil.manifest.validation.quick_check import conforms
+from veil.manifest.validation.roles import NO_TOKENS, read_role
 from veil.manifest.validation.rules import broken_rules
 from veil.manifest.values.located import Located
 from veil.types import Obj

@@ -15,7 +15,7 @@ from veil.api.kinds import KINDS
 from veil.client.kinds import CLAIMS, INSTANCES, NAMESPACES, PODS, WORKLOADS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
-from veil.manifest.pod_security import AUDIT, ENFORCE, PREFIX, WARN
+from veil.manifest.validation.pod_security import AUDIT, ENFORCE, PREFIX, WARN
 from veil.objects import revisions
 from veil.types import Obj
 

@@ -16,7 +16,7 @@ from veil.client.kinds import CORE_NAMESPACES, KUBERNETES_POLICIES
 from veil.errors import ManifestInvalid
 from veil.gitops.build.objects import build
 from veil.gitops.build.working_tree import WorkingTree
-from veil.manifest.pod_security import ENFORCE
+from veil.manifest.validation.pod_security import ENFORCE
 from veil.manifest.validation.validate import default, validate_object
 from veil.types import Obj
 
