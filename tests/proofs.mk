@@ -40,6 +40,10 @@ test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: w
 test-interop: setup .setup/interop ## js-libp2p joins, pings and asks, both ways; Hardhat's node is a chain (350 MB from npm)
 	@$(PYTEST) tests/interop
 
+test-dex: setup ## sign-in with Dex: browser, device code, several sessions, an outage, a deleted person (two minutes; DEX= the path of its program)
+	@command -v "$(DEX)" >/dev/null || { echo "name the program of Dex (dexidp.io): make test-dex DEX=PATH" >&2; exit 1; }
+	@DEX="$(DEX)" $(PYTEST) tests/oidc/test_dex.py
+
 test-keycloak: setup .setup/keycloak ## sign-in with Keycloak: browser, device code, an outage, a new key, a disabled person (a few minutes; Java and Maven)
 	@$(PYTEST) tests/oidc/test_keycloak.py
 

@@ -220,6 +220,12 @@ class OidcSettings:
         value.texts,
         (),
     )
+    prompt: str = _setting(
+        "VEIL_OIDC_PROMPT",
+        "consent: each sign-in asks for the provider's consent page; off: none does; auto: where refresh tokens may need it",
+        value.one_of("auto", "consent", "off"),
+        "auto",
+    )
     authorities: Path | None = _setting(
         "VEIL_OIDC_AUTHORITIES", "a file with the provider's certificate authorities; empty for the machine's", Path, None
     )

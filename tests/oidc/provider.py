@@ -13,7 +13,7 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from veil.api.access.tls import ensure_certificates
+from veil.api.access.tls import ApiCertificates, ensure_certificates
 from veil.config import OidcSettings
 from veil.types import SystemClock
 
@@ -46,6 +46,19 @@ def running_provider(directory: Path) -> Iterator[RunningProvider]:
     command = ["node", Path(__file__).with_suffix(".mjs"), PACKAGES, files.certificate, files.key]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         yield RunningProvider(process, files.ca)
+
+
+def trusting_session(files: ApiCertificates) -> aiohttp.ClientSession:
+    connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cafile=files.ca))
+    return aiohttp.ClientSession(connector=connector, raise_for_status=True)
+
+
+async def answers(url: str, files: ApiCertificates) -> bool:
+    try:
+        async with trusting_session(files) as session, session.get(url):
+            return True
+    except aiohttp.ClientError:
+        return False
 
 
 class _Form(HTMLParser):

@@ -5,18 +5,16 @@ import json
 import os
 import shutil
 import signal
-import ssl
 import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-import aiohttp
 import pytest
 
 from tests.doubles.ports import free_port
 from tests.oidc.office import ROOT, VEIL, open_office
-from tests.oidc.provider import ADA, TYPED
+from tests.oidc.provider import ADA, TYPED, answers, trusting_session
 from veil.api.access.tls import ApiCertificates, ensure_certificates
 from veil.config import OidcSettings
 from veil.types import SystemClock
@@ -75,22 +73,9 @@ async def running(home: Path, port: int, files: ApiCertificates) -> AsyncIterato
                 os.killpg(process.pid, signal.SIGTERM)
 
 
-def browser(files: ApiCertificates) -> aiohttp.ClientSession:
-    connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cafile=files.ca))
-    return aiohttp.ClientSession(connector=connector, raise_for_status=True)
-
-
-async def answers(url: str, files: ApiCertificates) -> bool:
-    try:
-        async with browser(files) as session, session.get(url):
-            return True
-    except aiohttp.ClientError:
-        return False
-
-
 async def administer(server: str, files: ApiCertificates, method: str, path: str, body: object) -> None:
     login = {"grant_type": "password", "client_id": "admin-cli", "username": "admin", "password": "admin"}
-    async with browser(files) as session:
+    async with trusting_session(files) as session:
         given = await (await session.post(f"{server}/realms/master/protocol/openid-connect/token", data=login)).json()
         headers = {"Authorization": f"Bearer {given['access_token']}"}
         await session.request(method, f"{server}/admin/realms/staff/{path}", json=body, headers=headers)

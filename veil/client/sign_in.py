@@ -56,6 +56,7 @@ class SignInResult(msgspec.Struct, frozen=True, omit_defaults=True):
     groups: tuple[str, ...] = ()
     expires: str = ""
     waiting: str = ""
+    warnings: tuple[str, ...] = ()
 
 
 class TokenWish(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -25,6 +25,8 @@ PREFIX = "oidc:"
 
 _MALFORMED = (JoseError, ValueError, TypeError, KeyError, RecursionError)
 _SIGN_IN = "sign in again"
+_GOOGLE = "https://accounts.google.com", "accounts.google.com"
+"""Google's tokens name their issuer in either form."""
 
 
 class UnknownSigner(Forbidden):
@@ -40,6 +42,8 @@ class Person:
     groups: tuple[str, ...]
     nonce: str
     expires_s: float
+    has_unlisted_groups: bool = False
+    """True if the token only says where to ask for the groups, as Entra ID's do above 200."""
 
 
 def signing_keys(published: Sequence[Obj]) -> Iterator[jwk.Key]:
@@ -65,12 +69,14 @@ def person_in(token: str, keys: Sequence[jwk.Key], settings: OidcSettings, now_s
         raise Forbidden(f"the provider has not verified the address {name}", hint="verify it there, and sign in again")
     if not all(map(_is_name, groups)):
         raise Forbidden(f"the ID token's claim {settings.groups_claim} is no list of names", hint="check VEIL_OIDC_GROUPS_CLAIM")
+    elsewhere = claims.get("_claim_names")
     return Person(
         subject=claims["sub"],
         name=f"{PREFIX}{name}",
         groups=tuple(sorted({PREFIX + group for group in groups})),
         nonce=str(claims.get("nonce", "")),
         expires_s=claims["exp"] + CLOCKS_APART_S,
+        has_unlisted_groups=not groups and isinstance(elsewhere, dict) and settings.groups_claim in elsewhere,
     )
 
 
@@ -101,7 +107,7 @@ def _check(claims: Obj, settings: OidcSettings, now_s: float) -> None:
         raise Forbidden(
             f"the ID token is invalid: {error.description}", hint="check the provider and the node's clock"
         ) from error
-    if claims["iss"] != settings.issuer:
+    if claims["iss"] != settings.issuer and (settings.issuer, claims["iss"]) != _GOOGLE:
         raise Forbidden(f"the ID token's issuer is not {settings.issuer}", hint="check VEIL_OIDC_ISSUER")
     audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
     if settings.client_id not in audiences or claims.get("azp", settings.client_id) != settings.client_id:

@@ -9,15 +9,15 @@ import asyncio
 import hashlib
 import logging
 from base64 import urlsafe_b64encode
-
-from msgspec.structs import replace
+from collections import deque
 
 from veil.access.users import ApiUser
 from veil.client.sign_in import PENDING, SLOW_DOWN, SignInOffer, SignInProof, SignInResult
 from veil.errors import Forbidden, Unavailable
 from veil.mesh.admission import Admission, Rate
 from veil.signin.provider import OidcProvider, ProviderRefusal
-from veil.signin.tokens import SECRET_BYTES, IssuedToken, IssuedTokens, ProviderSession
+from veil.signin.renewals import SessionRenewals
+from veil.signin.tokens import SECRET_BYTES, IssuedTokens, ProviderSession
 from veil.types import Clock, Random, rfc3339
 
 log = logging.getLogger(__name__)
@@ -27,11 +27,23 @@ SESSION_S = 30 * 86400.0
 UNRENEWED_S = 8 * 3600.0
 """How long a session lasts for which the provider gives no refresh token."""
 
-CONFIRM_S = 240.0
-"""After this time the node asks the provider about a session again."""
+CONFIRM_S = 200.0
+"""After this time the node asks about a session again. The promised five minutes also cover the loop's pause and the answer."""
+
+RENEWALS_AT_ONCE = 16
+"""A full node renews all its sessions in 40 s if the provider takes 0.3 s for each."""
 
 FROM_ADDRESS, FROM_ALL = Rate(60, 2.0), Rate(240, 8.0)
 """How many requests to the provider strangers can cause. A device code that waits causes one in five seconds."""
+
+_UNLISTED_GROUPS = (
+    "the account has too many groups for an ID token, so none of them counts: "
+    "have the provider send only the groups that are assigned to this application"
+)
+_UNRENEWED = (
+    "the provider gave no refresh token, so the session lasts eight hours, also if the account is disabled: "
+    "allow the client refresh tokens, or set VEIL_OIDC_PROMPT=consent on the node"
+)
 
 _DEVICE_GRANT = "urn:ietf:params:oauth:grant-type:device_code"
 
@@ -45,7 +57,7 @@ class People:
         self._clock = clock
         self._random = random
         self._admission = Admission(clock.monotonic_s, address=FROM_ADDRESS, total=FROM_ALL, peer=Rate(1, 1))
-        self._confirming: asyncio.Task[None] | None = None
+        self.renewals = SessionRenewals(provider, tokens, clock)
 
     async def offer_page(self, redirect_uri: str) -> SignInOffer:
         """Returns the provider's page, which sends the browser on to ``redirect_uri``."""
@@ -59,7 +71,7 @@ class People:
         verifier = self._word()
         code = await self.provider.device_code(_challenge(verifier))  # Keycloak wants PKCE here too; others ignore it
         return SignInOffer(
-            code.verification_uri_complete or code.verification_uri,
+            code.page,
             verifier,
             device_code=code.device_code,
             user_code=code.user_code,
@@ -87,12 +99,18 @@ class People:
             confirmed_s=self._clock.now_s(),
         )
         lasts_s = lasts_s if given.refresh_token else UNRENEWED_S
+        earlier = self.renewals.sessions(person.subject)
         token, record = await self._tokens.for_person(ApiUser(person.name, person.groups), session, lasts_s)
-        return SignInResult(token, person.name, person.groups, rfc3339(record.expires_s))
-
-    def is_own(self, session: ProviderSession) -> bool:
-        """True if the session is of the provider and the client that the node has now."""
-        return (session.issuer, session.client_id) == (self.provider.settings.issuer, self.provider.settings.client_id)
+        if earlier:  # if this sign-in has displaced its token, it needs the new one before a sign-out drops that
+            await self.renewals.renew(earlier[0])
+        warnings = []
+        if person.has_unlisted_groups:
+            warnings.append(_UNLISTED_GROUPS)
+        if not given.refresh_token:
+            warnings.append(_UNRENEWED)
+        for warning in warnings:
+            log.warning("%s of %s: %s", record.name, person.name, warning)
+        return SignInResult(token, person.name, person.groups, rfc3339(record.expires_s), warnings=tuple(warnings))
 
     async def confirm(self) -> None:
         """Reads the provider's keys, and renews the sessions that are due. An outage changes nothing."""
@@ -101,41 +119,17 @@ class People:
         except Unavailable as error:
             log.warning("%s; people who are signed in stay so", error.message)
             return
-        for record in self._tokens.valid():
-            if (session := record.session) is None or not session.refresh_token or not self.is_own(session):
-                continue
-            if abs(self._clock.now_s() - session.confirmed_s) >= CONFIRM_S:
-                self._confirming = asyncio.create_task(self._confirm(record, session))
-                await asyncio.shield(self._confirming)
+        now_s = self._clock.now_s()
+        due: deque[ProviderSession] = deque()
+        for session in self.renewals.sessions():
+            if session.is_suspended or abs(now_s - session.confirmed_s) >= CONFIRM_S:
+                due.append(session)
 
-    async def close(self) -> None:
-        """Waits for a renewal under way: its answer has the only refresh token that the provider still accepts."""
-        if self._confirming is not None:
-            await asyncio.wait([self._confirming])
+        async def renew_due() -> None:
+            while due:
+                await self.renewals.renew(due.popleft())
 
-    async def _confirm(self, record: IssuedToken, session: ProviderSession) -> None:
-        try:
-            try:
-                await self._renew(record, session)
-            except Forbidden as refusal:
-                log.info("%s has ended: %s", record.name, refusal.message)
-                await self._tokens.revoke(record)
-        except Unavailable as error:
-            log.warning("%s is not renewed: %s", record.name, error.message)
-
-    async def _renew(self, record: IssuedToken, session: ProviderSession) -> None:
-        given = await self.provider.tokens({"grant_type": "refresh_token", "refresh_token": session.refresh_token})
-        session, user = replace(session, refresh_token=given.refresh_token or session.refresh_token), record.user
-        if given.id_token:
-            try:
-                person = await self.provider.person(given.id_token, is_fresh=True)
-            except Unavailable:
-                await self._tokens.update(replace(record, session=session))
-                raise
-            if person.subject != session.subject:
-                raise Forbidden("the provider names another person", hint="sign in again")
-            user = ApiUser(person.name, person.groups)
-        await self._tokens.update(replace(record, user=user, session=replace(session, confirmed_s=self._clock.now_s())))
+        await asyncio.gather(*(renew_due() for _ in range(RENEWALS_AT_ONCE)))
 
     def _admit(self, source: str) -> None:
         if source and not self._admission.admit(source):

@@ -1,6 +1,7 @@
 """Speaks to the organisation's OpenID provider, and keeps its addresses and keys on disk for the time when it is down.
 
 Each method tells a refusal (ProviderRefusal) from an outage (Unavailable): only a refusal signs a person out.
+A ProviderFailure may be either.
 Source: OpenID Connect Discovery 1.0, RFC 6749 (OAuth), RFC 7636 (PKCE), RFC 8628 (device codes).
 """
 
@@ -10,6 +11,7 @@ import ssl
 from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
+from enum import Enum, auto
 from pathlib import Path
 from typing import Annotated, TypeVar
 from urllib.parse import quote_plus, urlencode
@@ -37,7 +39,9 @@ READ_AGAIN_S = 10.0
 SCOPES = ("email", "profile", "groups", "offline_access")
 """The node asks for those that the provider offers."""
 
-_REFUSING = (400, 401, 403)
+_REFUSING = (400, 401, 403, 428)  # Google answers 428 while a device code waits
+_WRONG_CLIENT = ("invalid_client", "unauthorized_client")
+_SEE_LOG = "try again later, or see the provider's log"
 _OUTAGES = ("server_error", "temporarily_unavailable")
 
 T = TypeVar("T")
@@ -50,6 +54,21 @@ class ProviderRefusal(Forbidden):
     code = ""
 
 
+class ProviderFailure(RequestFailed):
+    """The provider fails at this request without a reason, or hangs. Dex does either for a deleted person."""
+
+
+class _ClientProof(Enum):
+    """Says where a request names the client and its secret."""
+
+    FORM = auto()
+    """Dex reads only this when it gives a device code."""
+    HEADER = auto()
+    """Okta refuses a request that names the client in the form too."""
+    HEADER_AND_ID = auto()
+    """RFC 8628 lets a request for a device code name the client beside the header."""
+
+
 class ProviderTokens(msgspec.Struct, frozen=True):
     id_token: str | None = None
     refresh_token: str | None = None
@@ -58,10 +77,21 @@ class ProviderTokens(msgspec.Struct, frozen=True):
 class DeviceCode(msgspec.Struct, frozen=True):
     device_code: str
     user_code: str
-    verification_uri: _Https
     expires_in: int
+    verification_uri: _Https | None = None
+    verification_url: _Https | None = None
+    """Google uses this name."""
     verification_uri_complete: _Https | None = None
     interval: int = 5
+
+    def __post_init__(self) -> None:
+        if not self.page:
+            raise ValueError("it has no verification_uri")
+
+    @property
+    def page(self) -> str:
+        """Returns the address at which the person confirms the code."""
+        return self.verification_uri_complete or self.verification_uri or self.verification_url or ""
 
 
 class _Refusal(msgspec.Struct):
@@ -77,6 +107,9 @@ class _Addresses(msgspec.Struct):
     device_authorization_endpoint: _Https | None = None
     scopes_supported: tuple[str, ...] = ("email", "profile", "offline_access")
     token_endpoint_auth_methods_supported: tuple[str, ...] = ("client_secret_basic",)
+    grant_types_supported: tuple[str, ...] = ()
+    cloud_instance_name: str | None = None
+    """Only Entra ID has this field."""
 
 
 class _Keys(msgspec.Struct):
@@ -101,6 +134,8 @@ class OidcProvider:
         self._reading = asyncio.Lock()
         self._read_s = float("-inf")
         self._outage = ""
+        self._accepted_proofs: dict[str, _ClientProof] = {}
+        """The proof that worked last, by the endpoint's address."""
         with suppress(OSError, ValueError, msgspec.DecodeError):  # the provider has the original
             kept = msgspec.json.decode(cache.read_bytes(), type=_Published)
             if kept.addresses.issuer == settings.issuer:
@@ -131,8 +166,10 @@ class OidcProvider:
         addresses = await self._addresses()
         scope, page = self._scope(addresses), addresses.authorization_endpoint
         query = {"response_type": "code", "client_id": self.settings.client_id, "scope": scope, **asked}
-        if "offline_access" in scope.split():
-            query["prompt"] = "consent"  # OpenID Connect Core 1.0, section 11
+        if "offline_access" not in addresses.scopes_supported:
+            query["access_type"] = "offline"  # Google gives a refresh token only for this; others ignore it
+        if self.settings.prompt == "consent" or (self.settings.prompt == "auto" and _needs_consent(addresses, scope)):
+            query["prompt"] = "consent"
         return f"{page}{'&' if '?' in page else '?'}{urlencode(query)}"
 
     async def device_code(self, asked: Mapping[str, str]) -> DeviceCode:
@@ -172,13 +209,39 @@ class OidcProvider:
         self._published, self._keys = published, list(signing_keys(published.keys))
 
     async def _post(self, url: str, form: Mapping[str, str], kind: type[T]) -> T:
-        form, headers = {"client_id": self.settings.client_id, **form}, {}
-        if self._secret and "client_secret_basic" in (await self._addresses()).token_endpoint_auth_methods_supported:
-            login = f"{quote_plus(self.settings.client_id)}:{quote_plus(self._secret)}"
-            headers["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
-        elif self._secret:
-            form["client_secret"] = self._secret
-        return await self._ask(url, kind, form, headers)
+        """A provider may bind a client to one proof, and does not publish which. A refused proof spends no code or token."""
+        if not self._secret:
+            return await self._ask(url, kind, {"client_id": self.settings.client_id, **form})
+        refusals = []
+        for proof in self._proofs(url, await self._addresses()):
+            fields, headers = self._credentials(proof)
+            try:
+                answer = await self._ask(url, kind, {**fields, **form}, headers)
+            except ProviderRefusal as refusal:
+                if refusal.code not in _WRONG_CLIENT and kind is not DeviceCode:
+                    raise
+                refusals.append(refusal)
+            else:
+                self._accepted_proofs[url] = proof
+                return answer
+        raise refusals[0]
+
+    def _proofs(self, url: str, addresses: _Addresses) -> list[_ClientProof]:
+        offered = addresses.token_endpoint_auth_methods_supported
+        if "client_secret_basic" not in offered:
+            return [_ClientProof.FORM]
+        proofs = [_ClientProof.FORM, _ClientProof.HEADER] if "client_secret_post" in offered else [_ClientProof.HEADER]
+        if url == addresses.device_authorization_endpoint:
+            proofs.append(_ClientProof.HEADER_AND_ID)
+        return sorted(proofs, key=lambda proof: proof is not self._accepted_proofs.get(url))
+
+    def _credentials(self, proof: _ClientProof) -> tuple[dict[str, str], dict[str, str]]:
+        """Returns the form's fields, and the headers."""
+        client = {"client_id": self.settings.client_id}
+        if proof is _ClientProof.FORM:
+            return client | {"client_secret": self._secret}, {}
+        login = f"{quote_plus(self.settings.client_id)}:{quote_plus(self._secret)}"
+        return {} if proof is _ClientProof.HEADER else client, {"Authorization": f"Basic {b64encode(login.encode()).decode()}"}
 
     async def _ask(
         self, url: str, kind: type[T], form: Mapping[str, str] | None = None, headers: Mapping[str, str] | None = None
@@ -192,17 +255,37 @@ class OidcProvider:
             ):
                 if answer.status == 200:
                     return await answer.decode(kind, max_bytes=ANSWER_MAX_BYTES)
-                if answer.status not in _REFUSING:
+                if answer.status == 500:
+                    said = _Refusal("HTTP 500")
+                    with suppress(VeilError):  # a proxy may have put its own page there
+                        said = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
+                elif answer.status in _REFUSING:
+                    said = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
+                else:
                     raise _down(f"HTTP {answer.status}")
-                said = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
-        except (VeilError, TimeoutError) as error:
-            raise _down(f"the provider does not answer at {url}: {str(error) or 'no answer in time'}") from error
+        except TimeoutError as error:
+            raise ProviderFailure(f"the provider does not answer at {url} in time", hint=_SEE_LOG) from error
+        except VeilError as error:
+            raise _down(f"the provider does not answer at {url}: {error}") from error
         why = f"{said.error}: {said.error_description}" if said.error_description else said.error
         if said.error in _OUTAGES:
             raise _down(f"the provider fails at {url}: {why[:200]!r}")
+        if answer.status == 500:
+            raise ProviderFailure(f"the provider fails at {url}: {why[:200]!r}", hint=_SEE_LOG)
         refusal = ProviderRefusal(f"the provider refuses: {why[:200]!r}", hint="sign in again, or ask its administrator")
         refusal.code = said.error
         raise refusal
+
+
+def _needs_consent(addresses: _Addresses, scope: str) -> bool:
+    """True if the provider may give a refresh token only after its page for consent (OpenID Connect Core 1.0, section 11).
+
+    Entra ID, which lists no grants, needs no such page, and turns away everyone there who may not consent alone.
+    """
+    if "offline_access" not in addresses.scopes_supported:
+        return True
+    follows_standard = "refresh_token" in addresses.grant_types_supported and not addresses.cloud_instance_name
+    return follows_standard and "offline_access" in scope.split()
 
 
 def _down(message: str) -> Unavailable:

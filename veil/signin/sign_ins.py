@@ -81,7 +81,7 @@ class SignIns:
 
     async def close(self) -> None:
         if self._people is not None:
-            await self._people.close()
+            await self._people.renewals.close()
 
     def _user(self, token: str) -> ApiUser:
         is_session = token.startswith(SESSION_PREFIX)
@@ -92,8 +92,13 @@ class SignIns:
         if record.expires_s <= now_s:
             raise Unauthenticated(f"the {what} expired at {rfc3339(record.expires_s)}", hint=hint)
         if record.session is not None:
-            if self._people is None or not self._people.is_own(record.session):
+            if self._people is None or not self._people.renewals.is_own(record.session):
                 raise Unauthenticated("the node's provider has changed", hint=hint)
+            if record.session.is_suspended:
+                raise Unavailable(
+                    "the provider does not confirm your session",
+                    hint="run `veil login`, or ask its administrator about your account; the node asks again every minute",
+                )
             if now_s - record.session.confirmed_s > OUTAGE_DAYS_MAX * 86400:
                 raise Unavailable(
                     f"the provider has not confirmed your session for OUTAGE_DAYS_MAX={OUTAGE_DAYS_MAX} days",

@@ -40,6 +40,8 @@ class ProviderSession(msgspec.Struct, frozen=True, kw_only=True):
     subject: str
     refresh_token: str
     confirmed_s: float
+    is_suspended: bool = False
+    """True if the provider was up, and has neither confirmed the person nor refused for good."""
 
     def __repr__(self) -> str:
         return f"ProviderSession({self.subject})"

@@ -34,6 +34,13 @@ def test_the_providers_names_are_apart_from_veils() -> None:
     assert (person.name, person.groups, person.expires_s) == ("oidc:ada@example.org", ("oidc:system:masters",), NOW_S + 1)
 
 
+def test_only_google_may_name_itself_without_a_scheme() -> None:
+    google = OidcSettings(issuer="https://accounts.google.com", client_id="veil")
+    assert person_in(jwt.encode(HEADER, CLAIMS | {"iss": "accounts.google.com"}, KEY), [KEY], google, NOW_S).subject == "7"
+    with pytest.raises(Forbidden, match="issuer is not"):
+        read(jwt.encode(HEADER, CLAIMS | {"iss": "id.example.org"}, KEY))
+
+
 @pytest.mark.parametrize(
     ("claims", "why"),
     [

@@ -63,7 +63,7 @@ files:
   - { name: pads/, since: "8958412" }
   # the bearer token, and certificates in PEM
   - { name: "api/token, api/*.crt, api/*.key", since: "15b1cb5" }
-  # JSON with the tag veil.token/1: one file for each session and each program's token
+  # JSON with the tag veil.token/1: one file for each session and each program's token. 0.9.0 adds is_suspended, false if absent
   - { name: api/tokens/, version: 1, since: "0.8.0" }
   # JSON with the tag veil.provider/1: the OpenID provider's addresses and keys; what cannot be read is fetched again
   - { name: api/provider.json, version: 1, since: "0.8.0" }

@@ -41,7 +41,9 @@ def login(
     The node keeps each session's refresh token in api/tokens/, and asks the provider about it and the person's groups every
     five minutes. A session outlives a restart of the node, and new keys of the provider.
 
-    If the provider refuses, as it does for a disabled person, the session ends with its watches, logs and shells.
+    If the provider refuses, as it does for a disabled person, the session ends with its watches, logs and shells. If it
+    is up, but the renewal hangs or gets an unexplained HTTP 500, as with Dex for a deleted person, those end too. The session
+    then gets 503 until the provider confirms it.
 
     While the provider is down, nobody can sign in. Sessions go on for seven days, and then get 503 until it is back.
     """
@@ -67,6 +69,8 @@ def login(
     namespace = namespace or (known or node).namespace
     kubeconfig.add(path, name, replace(node, token=Secret(session.token.encode()), namespace=namespace))
     click.echo(printable(f"signed in as {session.user} until {session.expires}; groups: {', '.join(session.groups) or 'none'}"))
+    for warning in session.warnings:
+        click.echo(printable(f"warning: {warning}"), err=True)
     click.echo(f"for kubectl and Helm: export KUBECONFIG={shlex.quote(str(path.absolute()))}")
 
 
