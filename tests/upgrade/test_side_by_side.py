@@ -24,6 +24,7 @@ from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, hold, key, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
+from veil.wire.compatibility import OWN_CIRCUITS, release_of
 
 pytestmark = [
     pytest.mark.e2e,
@@ -193,17 +194,22 @@ def test_nodes_of_the_last_release_work_beside_present_ones(mixed: Mixed) -> Non
     all_work_for_all([Space(mixed, "e", "node-1", "node-3"), Space(mixed, "f", "node-3", "node-1")])
 
 
-def test_a_mixed_cluster_rotates_to_an_epoch_that_only_names_its_circuits(mixed: Mixed, tmp_path: Path) -> None:
-    """Nodes of the last release cannot be in its committee, but go on as candidates and coordinators."""
+def ceremony_without_older_nodes(mixed: Mixed, everyone: Path) -> Any:
+    """Nodes that need compiled circuits in an epoch cannot be in its committee, but go on as candidates and coordinators."""
+    refused = key(mixed.new, "ceremony", "--committee", str(everyone), "--threshold", "2", check=False)
+    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-2", "node-3"]), refused.stderr
+    alone = everyone.with_name("alone.yaml")
+    alone.write_text(HEAD + key(mixed.new, "classes", *PLAIN).stdout)
+    return hold(mixed.new, alone, "--mode", "designated", "--threshold", "1")
+
+
+def test_a_mixed_cluster_rotates_its_keys(mixed: Mixed, tmp_path: Path) -> None:
     mixed.update("node-1")
     apply(mixed.new, workload("closed", confidential=True))
     wait_for(mixed.new, "closed")
     before = containers(mixed.new, "closed")
-    everyone = ("ceremony", "--committee", str(committee_of_all(mixed.new, tmp_path, mixed.of)), "--threshold", "2")
-    refused = key(mixed.new, *everyone, check=False)
-    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-2", "node-3"]), refused.stderr
-    (tmp_path / "committee.yaml").write_text(HEAD + key(mixed.new, "classes", *PLAIN).stdout)
-    dealt = hold(mixed.new, tmp_path / "committee.yaml", "--mode", "designated", "--threshold", "1")
+    everyone = committee_of_all(mixed.new, tmp_path, mixed.of)
+    dealt = hold(mixed.new, everyone) if OWN_CIRCUITS.is_in(release_of(LAST)) else ceremony_without_older_nodes(mixed, everyone)
     assert dealt["abstaining"] == []
     switch_to(mixed.new, dealt, workloads=1)
     apply(

@@ -41,6 +41,7 @@ from tests.upgrade.user import (
     wait_for,
     workload,
 )
+from veil import __version__
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of, version_text
 
@@ -188,11 +189,12 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
         refused = apply(new, both[0], check=False)
         assert (refused.returncode, "--least-version 0.4.0" in refused.stderr) == (1, True), refused.stderr
     there, templates = running(new.directory), template_generations(new)
+    wanted = version_text(max(release_of(began_with), compatibility.EXTENSIBLE_FORMS.since))
     least = (
         "policy",
         "set",
         "--least-version",
-        version_text(max(release_of(began_with), compatibility.EXTENSIBLE_FORMS.since)),
+        __version__ if began_with == _ALL[-1] else wanted,  # the last step of an update from the last release
         "--keystore",
         str(new.directory / "admin.key"),
         *node_dir(new, "node-1"),
