@@ -129,6 +129,16 @@ class Refused(VeilError):
 class NotFound(Refused):
     """No such object."""
 
+    missing: tuple[str, str] | None = None
+    """The plural and the name, if it is an object of the API."""
+
+    @classmethod
+    def of_object(cls, resource: str, name: str, *, hint: str = "") -> "NotFound":
+        """Returns the error in kubectl's words. ``resource`` is a plural, with or without its group."""
+        error = cls(f'{resource} "{name}" not found', hint=hint)
+        error.missing = resource.partition(".")[0], name
+        return error
+
 
 class AlreadyExists(Refused):
     """An object of that name is there already."""

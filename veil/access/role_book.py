@@ -68,7 +68,7 @@ class RoleBook:
     def write(self, key: RoleKey, obj: Obj | None) -> None:
         """Keeps a valid object, or deletes it for None. Raises NotFound, LimitExceeded, StorageUnavailable."""
         if (scope := self._present(key.namespace)) is None:
-            raise NotFound(f'namespaces "{key.namespace}" not found')
+            raise NotFound.of_object("namespaces", key.namespace)
         content = b"" if obj is None else msgspec.json.encode(marked(obj, in_effect=True), order="sorted")
         changed = written(scope, key, content, self._clock.now_s())
         objects = _objects_in(changed)

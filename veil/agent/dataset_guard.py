@@ -19,7 +19,7 @@ from veil.agent.plan.spec import InstancePlan, Planned
 from veil.agent.volumes.dataset_mounts import mount_dataset
 from veil.datasets.admission import DatasetAdmission
 from veil.datasets.approvals import command_words, other_changes_words
-from veil.datasets.judging import IMAGE_REFUSED, OWNER_REFUSED, DatasetTerms
+from veil.datasets.judging import OWNER_REFUSED, DatasetTerms
 from veil.datasets.programs import DatasetProgram, at_site
 from veil.datasets.record import RecordEntry, RecordEvent
 from veil.datasets.rules import PERMISSION_WORDS, Dataset, Permission
@@ -194,9 +194,9 @@ class DatasetGuard:
                     raise Forbidden(f"dataset {terms.dataset.name}: the site is verifying the image's signature", hint="wait")
                 if verdict.signer is not None:
                     why, signers[terms.dataset.name] = terms.objection(program, signed=True), verdict.signer.words
-                elif why == IMAGE_REFUSED and not verdict.is_final:
+                elif not terms.knows_image(program.digests) and not verdict.is_final:
                     why += ", and cannot verify its signature now"
-                elif why == IMAGE_REFUSED:
+                elif not terms.knows_image(program.digests):
                     why += f", and finds no signature of {' or '.join(signer.name for signer in terms.dataset.signers)}"
             if why:
                 waiting = self._admission.waiting(asked.key.object_id, program, why)

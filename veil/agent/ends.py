@@ -10,7 +10,7 @@ from veil.agent.logs import last_words
 from veil.agent.logs.files import previous_of
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
-from veil.agent.status import COMPLETED, ERROR, OUT_OF_MEMORY
+from veil.agent.status import COMPLETED, ERROR
 from veil.runtime.ports import Container, ContainerState
 from veil.store.journal.restarts import NO_END, RunEnd
 from veil.wire.peers.containers import (
@@ -46,12 +46,6 @@ def as_remembered(plan: InstancePlan, planned: Planned, container: Container, hi
         return container
     ended = replace(container, state=ContainerState.EXITED, exit_code=history.end.exit_code, finished_s=history.end.finished_s)
     return ended if final(plan, planned, ended, history, ContainerHealth()) else container
-
-
-def lack_of_memory(message: str, seen: Observation) -> str:
-    """Returns the words to add to a status ``message`` that reports the end of a container which ran out of memory."""
-    killed = [name for name, history in seen.histories.items() if history.has_ended and history.end.reason == OOM_KILLED]
-    return OUT_OF_MEMORY if any(f"container {name} ended" in message for name in killed) else ""
 
 
 def container_reports(

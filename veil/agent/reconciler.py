@@ -13,7 +13,7 @@ from msgspec import structs
 from veil.agent.assignments import Assignments, Plans
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
-from veil.agent.ends import as_remembered, container_reports, lack_of_memory, last_end
+from veil.agent.ends import as_remembered, container_reports, last_end
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
 from veil.agent.plan.keys import DesiredInstance
@@ -278,13 +278,12 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         if plan.is_ending:
-            status = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key))
+            status, cause = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key)), ""
         else:
-            status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
+            status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         self._assignments.containers[key] = container_reports(plan, actual, seen, address)
-        said = next((one.said for one in seen.troubles.values() if one.message == status.message), "")
-        self._assignments.publish(key, status, said=said or lack_of_memory(status.message, seen))
+        self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)
 
     async def remove(self, key: ReplicaKey) -> None:

@@ -7,7 +7,7 @@ try is Creating (Pending until something of it has run), so that a phase alone n
 from collections.abc import Collection
 from dataclasses import dataclass
 from functools import partial
-from typing import Literal
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -17,6 +17,7 @@ from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.manifest.job_policies import Says
 from veil.runtime.ports import Container, ContainerState
+from veil.wire.peers.containers import OOM_KILLED
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 BACKOFF_LIMIT_EXCEEDED = "BackoffLimitExceeded"
@@ -103,9 +104,23 @@ PLAIN_WORDS = {
 Phase = Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Terminating"]
 
 
+class ExplainedStatus(NamedTuple):
+    """Holds a status, and the ``cause`` that only the readers of the Instance's logs may learn."""
+
+    status: InstanceStatus
+    cause: str
+
+
+class _Summary(NamedTuple):
+    phase: Phase
+    reason: str
+    message: str
+    cause: str = ""
+
+
 def instance_status(
     plan: InstancePlan, actual: Collection[Container], seen: Observation, *, pulling: Collection[str], refused: str = ""
-) -> InstanceStatus:
+) -> ExplainedStatus:
     """Returns the Instance's status now.
 
     ``pulling``: the images that are on their way. ``refused``: what to say of its connections while there is nothing else.
@@ -128,13 +143,13 @@ def instance_status(
     shown = [sight for sight in sights if sight.planned.name in turn and not (ended and sight.planned.sidecar)]
     left = [sight for sight in sights if ended and sight.planned.sidecar and sight.running]
     late = is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s)
-    phase, reason, message = (
+    phase, reason, message, cause = (
         _late(sights) if late else _summary(shown, any(sight.history.started for sight in sights), pulling, now_s)
     )
     if left and not late:
-        phase, reason, message = "Running", "", f"{left[-1].name} is being stopped: the others have ended"
+        phase, reason, message, cause = "Running", "", f"{left[-1].name} is being stopped: the others have ended", ""
     codes = [sight.container.exit_code for sight in shown if sight.container is not None]
-    return InstanceStatus(
+    status = InstanceStatus(
         phase=phase,
         reason=reason,
         message=(message or (refused if phase == "Running" else ""))[:REASON_MAX_CHARS],
@@ -144,6 +159,7 @@ def instance_status(
         started_s=int(max((sight.container.started_s for sight in shown if sight.container and sight.running), default=0)),
         observed_s=int(now_s),
     )
+    return ExplainedStatus(status, cause)
 
 
 def ending_status(plan: InstancePlan, actual: Collection[Container], seen: Observation, *, is_fenced: bool) -> InstanceStatus:
@@ -274,63 +290,78 @@ class _Sight:
             return f"{self.name} was stopped because its {self.health.failed.words} failed"
         return f"{self.name} ended with exit code {code}" if code is not None else f"{self.name} ended"
 
+    @property
+    def cause_of_end(self) -> str:
+        """Returns what the readers of its logs learn beyond :attr:`end`."""
+        is_killed = self.health.failed is None and self.history.has_ended and self.history.end.reason == OOM_KILLED
+        return OUT_OF_MEMORY if is_killed else ""
 
-def _late(sights: list[_Sight]) -> tuple[Phase, str, str]:
+
+def _late(sights: list[_Sight]) -> _Summary:
     """Its time is over: it has failed once nothing of it runs."""
     allowed = f"its deadline is {sights[0].plan.deadline_s} s (activeDeadlineSeconds)"
     if any(sight.running for sight in sights):
-        return "Running", DEADLINE_EXCEEDED, f"{allowed}, and is being stopped"
-    return "Failed", DEADLINE_EXCEEDED, f"{allowed}, and had not ended by then"
+        return _Summary("Running", DEADLINE_EXCEEDED, f"{allowed}, and is being stopped")
+    return _Summary("Failed", DEADLINE_EXCEEDED, f"{allowed}, and had not ended by then")
 
 
-def _summary(sights: list[_Sight], ever_started: bool, pulling: Collection[str], now_s: float) -> tuple[Phase, str, str]:
+def _summary(sights: list[_Sight], ever_started: bool, pulling: Collection[str], now_s: float) -> _Summary:
     waiting = [_waiting(sight, pulling, now_s) for sight in sights if not sight.over and not sight.running]
     if begins := [sight for sight in sights if sight.running and not sight.health.begun and sight.health.failed is None]:
-        return "Creating", NOT_STARTED, f"{begins[0].name} runs; its postStart has not ended yet"
+        return _Summary("Creating", NOT_STARTED, f"{begins[0].name} runs; its postStart has not ended yet")
     if waiting:
-        return "Creating" if ever_started or waiting[0][0] in (CONTAINER_ERROR, EVICTED) else "Pending", *waiting[0]
+        return _Summary("Creating" if ever_started or waiting[0][0] in (CONTAINER_ERROR, EVICTED) else "Pending", *waiting[0])
     if not all(sight.over for sight in sights):
         return _running(sights)
     for sight in sights:
         if sight.container is None or sight.container.exit_code is None:
-            return "Failed", LOST, f"{sight.name} is gone and restartPolicy is {policy_of(sight.plan, sight.planned)}"
+            return _Summary("Failed", LOST, f"{sight.name} is gone and restartPolicy is {policy_of(sight.plan, sight.planned)}")
         if sight.health.failed is None and sight.container.exit_code == 0:
             continue
         if verdict_on(sight.plan, sight.planned, sight.container) is Says.FAIL:
-            return "Failed", POD_FAILURE_POLICY, f"{sight.end}, which its podFailurePolicy treats as final"
+            return _Summary(
+                "Failed", POD_FAILURE_POLICY, f"{sight.end}, which its podFailurePolicy treats as final", sight.cause_of_end
+            )
         if sight.plan.restarts_max is not None:
-            return "Failed", BACKOFF_LIMIT_EXCEEDED, f"{sight.end}, and has reached its limit of restarts (backoffLimit)"
-        return "Failed", ERROR, f"{sight.end} and restartPolicy is {policy_of(sight.plan, sight.planned)}"
-    return "Succeeded", COMPLETED, ""
+            return _Summary(
+                "Failed",
+                BACKOFF_LIMIT_EXCEEDED,
+                f"{sight.end}, and has reached its limit of restarts (backoffLimit)",
+                sight.cause_of_end,
+            )
+        return _Summary(
+            "Failed", ERROR, f"{sight.end} and restartPolicy is {policy_of(sight.plan, sight.planned)}", sight.cause_of_end
+        )
+    return _Summary("Succeeded", COMPLETED, "")
 
 
-def _running(sights: list[_Sight]) -> tuple[Phase, str, str]:
+def _running(sights: list[_Sight]) -> _Summary:
     """Every container that should run does."""
     running = [sight for sight in sights if sight.running]
     phase: Phase = "Creating" if all(sight.planned.init for sight in running) else "Running"
     for sight in running:
         if sight.planned.init and not sight.planned.sidecar:
-            return "Creating", INITIALIZING, f"{sight.name} runs; the others wait for it"
+            return _Summary("Creating", INITIALIZING, f"{sight.name} runs; the others wait for it")
     for sight in running:
         if sight.health.failed is not None:
-            return phase, UNHEALTHY, f"{sight.name} is being stopped: its {sight.health.failed.words} failed"
+            return _Summary(phase, UNHEALTHY, f"{sight.name} is being stopped: its {sight.health.failed.words} failed")
         if not sight.health.started:
-            return phase, NOT_STARTED, f"{sight.name} runs; its startup probe has not succeeded yet"
+            return _Summary(phase, NOT_STARTED, f"{sight.name} runs; its startup probe has not succeeded yet")
         if not sight.health.ready:
-            return "Running", NOT_READY, f"{sight.name} runs; its readiness probe does not succeed"
-    return "Running", "", ""
+            return _Summary("Running", NOT_READY, f"{sight.name} runs; its readiness probe does not succeed")
+    return _Summary("Running", "", "")
 
 
-def _waiting(sight: _Sight, pulling: Collection[str], now_s: float) -> tuple[str, str]:
-    """Why a container that should run does not run at this moment."""
+def _waiting(sight: _Sight, pulling: Collection[str], now_s: float) -> tuple[str, str, str]:
+    """Returns the reason, the message and the cause for which a container that should run does not."""
     container, history, image = sight.container, sight.history, sight.planned.spec.image
     if sight.trouble is not None:
-        return sight.trouble.reason, sight.trouble.message
+        return sight.trouble.reason, sight.trouble.message, sight.trouble.said
     if image in pulling:
-        return PULLING, f"image {image} is being fetched"
+        return PULLING, f"image {image} is being fetched", ""
     if history.started and (container is None or container.state is not ContainerState.CREATED):
         ended_s = container.finished_s if container is not None else 0.0
         if due_s(history, ended_s=ended_s, now_s=now_s) > now_s:
-            return CRASH_LOOP, f"{sight.end}; each restart waits longer"
-        return RESTARTING, f"{sight.end} and is being restarted"
-    return CONTAINER_CREATING, f"{sight.name} is being created"
+            return CRASH_LOOP, f"{sight.end}; each restart waits longer", sight.cause_of_end
+        return RESTARTING, f"{sight.end} and is being restarted", sight.cause_of_end
+    return CONTAINER_CREATING, f"{sight.name} is being created", ""

@@ -9,7 +9,7 @@ from typing import Any
 
 from veil import errors
 from veil.access.users import Unauthenticated
-from veil.client.answers import HINT
+from veil.client.answers import HINT, MISSING
 from veil.errors import ManifestInvalid, VeilError
 from veil.store.objects import Gone
 from veil.types import Obj
@@ -59,6 +59,8 @@ def status_of(error: VeilError, details: Obj | None = None) -> Obj:
     if isinstance(error, ManifestInvalid):
         causes += [{"reason": "FieldValueInvalid", "field": item.path, "message": item.message} for item in error.errors]
         message = _invalid(error, details or {})
+    if isinstance(error, errors.NotFound) and error.missing:
+        causes.append({"reason": MISSING, "field": error.missing[0], "message": error.missing[1]})
     if error.hint:
         causes.append({"reason": HINT, "field": "hint", "message": error.hint})
         message = f"{message} ({error.hint})"

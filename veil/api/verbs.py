@@ -199,7 +199,7 @@ class Verbs:
         if found is None and target.kind == POD:
             found = pod_names.called(self._store, target.namespace, target.name)
         if found is None or not caller.visible(found) or not is_shown(target.kind, found):
-            raise NotFound(f'{target.kind.resource.qualified} "{target.name}" not found')
+            raise NotFound.of_object(target.kind.resource.qualified, target.name)
         return found
 
     # writing
@@ -532,8 +532,9 @@ class Verbs:
     def _require_namespace(self, kind: Kind, obj: Obj) -> None:
         namespace = obj["metadata"].get("namespace", "")
         if kind.resource.namespaced and self._store.find("Namespace", "", namespace) is None:
-            raise NotFound(
-                f'namespaces "{namespace}" not found',
+            raise NotFound.of_object(
+                "namespaces",
+                namespace,
                 hint=f"create it first: `kubectl create namespace {namespace}`, or apply a Namespace of that name",
             )
 

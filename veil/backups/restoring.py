@@ -16,10 +16,11 @@ from veil.backups.invocation import DATA, TARGET
 from veil.backups.listing import LISTING_MAX_BYTES, BackupListing, too_many_files
 from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
-from veil.backups.snapshots import CANNOT_RESTORE, RestoredBackup, StoredBackup
+from veil.backups.snapshots import RestoredBackup, StoredBackup
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.runtime.machine import libc
 from veil.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
+from veil.wire.released.sentences import CANNOT_RESTORE
 
 SLACK_BYTES = 1 << 20
 """What a restore may take beyond the claim's size: the claim's own directory, and what file systems round differently."""

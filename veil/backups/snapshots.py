@@ -26,8 +26,6 @@ its backups must not push out the last one with the data."""
 EMPTIED_FACTOR = 10
 """A claim counts as emptied while its backups have less than a tenth of the bytes of an earlier one."""
 
-CANNOT_RESTORE = "Veil cannot restore this backup into the claim"
-"""So begins the note of a backup that a restore would refuse. Home nodes know it by these words: keep them."""
 
 SERIES = re.compile(r"[A-Za-z0-9-]{0,64}")
 SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")

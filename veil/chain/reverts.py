@@ -160,6 +160,15 @@ _MEANINGS: dict[str, Meaning] = {
 }
 
 
+class BareRevert(Refused):
+    """A call has reverted without naming an error."""
+
+    @property
+    def reason(self) -> str:
+        """Returns the name under which conditions and the API report it."""
+        return Refused.__name__
+
+
 def meaning_of(error: str) -> Meaning | None:
     """Returns the meaning of an error by its name, or None for one that only a broken deployment can raise."""
     return _MEANINGS.get(error)
@@ -211,7 +220,7 @@ def from_refusal(error: RpcRefused, call: bytes = b"") -> VeilError | None:
     if len(error.revert) >= 4:
         return from_data(error.revert, call)
     if error.code == REVERTED or "revert" in error.said.lower():
-        return Refused(f"the contract refused: {error.said}", hint="see docs/reference/contract.md")
+        return BareRevert(f"the contract refused: {error.said}", hint="see docs/reference/contract.md")
     return None
 
 

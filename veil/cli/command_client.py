@@ -10,8 +10,8 @@ from veil.client.kinds import NAMESPACES, RESOURCES
 from veil.client.requests import PERMITTED, Call
 from veil.errors import NotFound, VeilError
 from veil.types import Obj
+from veil.wire.released import sentences
 
-_NOT_FOUND = re.compile(r'(?P<plural>[a-z]+)[a-z0-9.]* "(?P<name>.+)" not found')
 _NAMESPACE = re.compile(r"/namespaces/([^/]+)/")
 
 
@@ -27,10 +27,10 @@ class CommandClient(BlockingClient):
             namespace = found[1] if (found := _NAMESPACE.search(call.path)) else ""
             if namespace != self._config.namespace:  # a manifest can name it too
                 error.hint = in_namespace(error.hint, namespace)
-            said = _NOT_FOUND.fullmatch(error.message) if isinstance(error, NotFound) else None
-            resource = next((one for one in RESOURCES if said and one.plural == said["plural"]), None)
-            if said is None or resource is None:
+            if not isinstance(error, NotFound):
                 raise
-            raise ObjectMissing(
-                self, said["name"], namespace if resource.namespaced else "", resource, hint=error.hint
-            ) from error
+            plural, name = error.missing or sentences.missing_object_in(error.message) or ("", "")
+            resource = next((resource for resource in RESOURCES if resource.plural == plural), None)
+            if resource is None:
+                raise
+            raise ObjectMissing(self, name, namespace if resource.namespaced else "", resource, hint=error.hint) from error

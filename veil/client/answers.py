@@ -15,6 +15,9 @@ from veil import errors
 from veil.client.kinds import Obj
 from veil.errors import FieldError, ManifestInvalid, VeilError
 
+MISSING = "ObjectMissing"
+"""The reason of the cause that has the plural and the name of an object that was not found."""
+
 HINT = "Hint"
 """The reason of the cause that carries a hint."""
 
@@ -66,6 +69,11 @@ def error_of_status(status: Obj, code: int = 0) -> VeilError:
     reason = status.get("reason")
     if reason == "Invalid" and fields:
         return ManifestInvalid(fields, hint=hint)
+    for cause in causes:
+        if cause.get("reason") == MISSING:
+            error = errors.NotFound(message, hint=hint)
+            error.missing = str(cause.get("field")), str(cause.get("message"))
+            return error
     if (kind := _class_of(str(reason))) is not None:
         return kind(message, hint=hint)
     return _BY_CODE.get(int(status.get("code", code) or code), VeilError)(message, hint=hint)

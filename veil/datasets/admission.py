@@ -87,13 +87,15 @@ class DatasetAdmission:
         self._note(workload, terms.dataset.name, program, IMAGE_REFUSED if digest else DIGEST_MISSING)
         return SiteRule.IMAGE_NOT_SIGNED if digest and terms.dataset.signers else SiteRule.IMAGE_NOT_APPROVED
 
-    def waiting(self, workload: ObjectId, program: DatasetProgram, why: str) -> WaitingProgram:
+    def waiting(self, workload: ObjectId, program: DatasetProgram, why: str, *, is_of_image: bool = False) -> WaitingProgram:
         """Returns a refusal of now, as the operator sees it."""
         owners, called = tuple(sorted(self.cluster.owners(workload))), self.cluster.called(workload)
-        return WaitingProgram(program=program, workload=called, owners=owners, why=why, at_s=self._clock.now_s())
+        return WaitingProgram(
+            program=program, workload=called, owners=owners, why=why, at_s=self._clock.now_s(), is_of_image=is_of_image
+        )
 
     def _note(self, workload: ObjectId, dataset: str, program: DatasetProgram, why: str) -> None:
         if (key := (dataset, program.id)) not in self._notes and len(self._notes) < NOTES_AT_ONCE:
-            waiting = self.waiting(workload, program, why)
+            waiting = self.waiting(workload, program, why, is_of_image=True)
             self._notes[key] = asyncio.create_task(asyncio.to_thread(self.site.note_waiting, dataset, waiting))
             self._notes[key].add_done_callback(lambda task: self._notes.pop(key))

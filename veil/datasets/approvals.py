@@ -42,6 +42,8 @@ class WaitingProgram(msgspec.Struct, frozen=True, kw_only=True):
     owners: tuple[str, ...]
     why: str
     at_s: float
+    is_of_image: bool | None = None
+    """True if the node has judged the image alone, before it had the template. 0.8.0 did not store this."""
 
 
 def command_words(changes: Changes) -> str:

@@ -3,9 +3,10 @@
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from veil.datasets.approvals import Approval
+from veil.datasets.approvals import Approval, WaitingProgram
 from veil.datasets.programs import DatasetProgram, closed_changes
 from veil.datasets.rules import Dataset
+from veil.wire.released import sentences
 
 OWNER_REFUSED = "this site has not approved the namespace's owner"
 IMAGE_REFUSED = "this site has not approved this image"
@@ -40,9 +41,11 @@ class DatasetTerms:
         is_free = signed or not self.dataset.images.isdisjoint(program.digests)
         return "" if is_free else "this site has approved this image only with another command or other settings"
 
-    def still_waits(self, program: DatasetProgram, why: str) -> bool:
-        """True if the rules of now would refuse again what was refused for ``why``."""
-        if why == IMAGE_REFUSED and not program.changes:
+    def still_waits(self, waiting: WaitingProgram) -> bool:
+        """True if the rules of now would refuse the program again."""
+        program = waiting.program
+        is_of_image = sentences.is_of_image(waiting.why) if waiting.is_of_image is None else waiting.is_of_image
+        if is_of_image and not program.changes:
             return not self.knows_image(program.digests)
         return bool(self.objection(program))
 

@@ -27,7 +27,7 @@ def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str)
         "allow": sorted(one.value for one in dataset.allow),
         "variables": sorted(dataset.variables),
         "approvals": [approval_fields(one) for one in terms.approvals],
-        "waiting": [_waiting_fields(one) for one in waiting if terms.still_waits(one.program, one.why)],
+        "waiting": [_waiting_fields(one) for one in waiting if terms.still_waits(one)],
     }
 
 

@@ -46,7 +46,7 @@ class ChainFollower:
         self._projection = projection
         self._clock = clock
         self._tell = hear
-        self._error = ""
+        self.error: VeilError | None = None
         self._heard_s = clock.monotonic_s()
         self._tip = projection.tip()
         self._ahead_s = 0.0
@@ -57,8 +57,8 @@ class ChainFollower:
     @property
     def problem(self) -> str:
         """Returns what keeps the projection from being the chain's present state; empty for nothing."""
-        if self._error:
-            return self._error
+        if self.error:
+            return f"{self.error.reason}: {self.error.message}"
         if not self.caught_up:
             return "reading the chain"
         silent_s = self._clock.monotonic_s() - max(self._heard_s, self._chain.looked_s)
@@ -87,8 +87,8 @@ class ChainFollower:
                 try:
                     await keep_up(self._chain, self._projection, self._tell)
                 except VeilError as error:
-                    self._error = f"{error.reason}: {error.message}"
-                    log.error("following the chain: %s", self._error)
+                    self.error = error
+                    log.error("following the chain: %s", self.problem)
                 await asyncio.sleep(FOLLOW_RETRY_S)
         finally:
             end()
@@ -111,7 +111,7 @@ class ChainFollower:
         """Not everything that changes the projection is a block."""
         if (tip := self._projection.tip()) == self._tip:
             return
-        self._tip, self._error = tip, ""
+        self._tip, self.error = tip, None
         self._heard_s = self._clock.monotonic_s()
         if tip is not None:
             metrics.APPLIED_BLOCK.set(tip.timestamp_s)

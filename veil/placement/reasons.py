@@ -25,9 +25,6 @@ HELD_ELSEWHERE = "HeldElsewhere"
 NO_ROOM_FOR_GROUP = "NoRoomForGroup"
 HOLD_EXPIRED = "HoldExpired"
 
-IN_QUEUE = "it waits for the committee"
-"""Begins the message of ``Placing`` while other rounds are ahead."""
-
 # of a replica of a trial that is answered
 PLACE_FOUND = "PlaceFound"
 NO_PLACE_FOUND = "NoPlaceFound"

@@ -220,7 +220,7 @@ def status(
     plan: InstancePlan, *actual: Container, history: History | None = None, pulling: Collection[str] = (), **facts: Any
 ) -> Any:
     seen = Observation(histories={"c0": history or History()}, **{"now_s": NOW} | facts)
-    return instance_status(plan, actual, seen, pulling=pulling)
+    return instance_status(plan, actual, seen, pulling=pulling).status
 
 
 def test_what_is_said() -> None:

@@ -85,8 +85,9 @@ async def test_dry_run_validates_and_sends_nothing(served: FakeNode) -> None:
 
 async def test_a_missing_namespace_is_named(served: FakeNode) -> None:
     async with served.client() as client:
-        with pytest.raises(NotFound, match='namespaces "nowhere" not found'):
+        with pytest.raises(NotFound, match='namespaces "nowhere" not found') as raised:
             await client.create(WORKLOADS, a_workload() | {"metadata": {"name": "a"}}, "nowhere")
+    assert raised.value.missing == ("namespaces", "nowhere")
 
 
 async def test_only_spec_and_labels_go_to_the_chain(served: FakeNode) -> None:

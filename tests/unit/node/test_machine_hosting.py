@@ -50,12 +50,12 @@ async def test_missing_limits_are_a_condition_while_they_are_missing(tmp_path: P
     monkeypatch.setattr(hosting.services, "keep_limits", Mock(side_effect=[["processes"], []]))
     condition = next(one for one in hosting.conditions() if one.kind == "LimitsEnforced")
     read = next(one.work for one in hosting.loops() if one.name == "own memory")
-    assert await condition.verdict() == (True, "NotRead", "")
+    assert (await condition.examine())[0] == (True, "NotRead", "")
     await read()
     said = "all containers together: memory, swap; the process that serves instances: processes; container a: CPU"
-    assert await condition.verdict() == (False, "LimitMissing", said)
+    assert (await condition.examine())[0] == (False, "LimitMissing", said)
     await read()
-    assert await condition.verdict() == (True, "ReadBack", "")
+    assert (await condition.examine())[0] == (True, "ReadBack", "")
 
 
 def test_many_missing_limits_make_one_short_warning(caplog: pytest.LogCaptureFixture) -> None:

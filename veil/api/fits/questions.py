@@ -84,7 +84,7 @@ class FitQuestions:
             raise LimitExceeded(f"{len(asked)} workloads are too many: WORKLOADS_MAX is {WORKLOADS_MAX}", hint="ask in parts")
         for namespace in dict.fromkeys(obj["metadata"]["namespace"] for obj in asked):
             if self._store.find("Namespace", "", namespace) is None:
-                raise NotFound(f'namespaces "{namespace}" not found', hint="apply the Namespace first: it pays for the question")
+                raise NotFound.of_object("namespaces", namespace, hint="apply the Namespace first: it pays for the question")
             if not self._terms.hears(namespace):
                 raise Forbidden(
                     f"this node would not hear the answer: it is no home node of {namespace}, and its operator may not view it",

@@ -16,7 +16,9 @@ def core_node(node: Obj) -> Obj:
     """Returns the ``v1`` Node that shows ``node``."""
     status, spec = node.get("status") or {}, node.get("spec") or {}
     ready, reason = _ready(status)
-    conditions = [item for item in status.get("conditions") or [] if item["type"] != "Ready"]
+    conditions = [dict(item) for item in status.get("conditions") or [] if item["type"] != "Ready"]
+    for condition in conditions:
+        condition.pop("errorClass", None)  # strict clients refuse a field that Kubernetes lacks
     taints = [{"key": key, "value": value, "effect": "NoSchedule"} for key, value in sorted((spec.get("taints") or {}).items())]
     words = ["Ready" if ready else "NotReady", *(["SchedulingDisabled"] if spec.get("unschedulable") else [])]
     shown: Obj = {"unschedulable": True} if spec.get("unschedulable") else {}

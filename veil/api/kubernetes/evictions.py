@@ -66,7 +66,7 @@ class PodEvictions:
         self._leaving = {one: leaving for one, leaving in self._leaving.items() if now_s - leaving[1] < ASKED_S}
         if instance is None and key not in self._leaving:
             if not any((one["namespace"], one["name"]) == key for one in self._drainer.leaving()):
-                raise NotFound(f'pods "{name}" not found')
+                raise NotFound.of_object("pods", name)
             self._leaving[key] = self._drainer.name, now_s
         node = self._leaving.get(key, (((instance or {}).get("status") or {}).get("node", ""), 0.0))[0]
         left = self._drainer.drain(self._store.get("Node", "", node))["left"]

@@ -49,7 +49,7 @@ async def pod_metrics(source: UseSource, instances: Sequence[Obj], *, name: str,
     if not name:
         return {"kind": "PodMetricsList", "apiVersion": f"{GROUP}/{VERSION}", "metadata": {}, "items": found}
     if not found:
-        raise NotFound(f'podmetrics.{GROUP} "{name}" not found', hint=f"does it run? see `veil why {name}`")
+        raise NotFound.of_object(f"podmetrics.{GROUP}", name, hint=f"does it run? see `veil why {name}`")
     return found[0]
 
 

@@ -21,7 +21,7 @@ from veil.ceremony.joint.posts import AttemptPosts
 from veil.ceremony.joint.steps import CHECKED, COIN, OPEN, first_time_of, owed
 from veil.ceremony.joint.terms import DealerNames, listed
 from veil.ceremony.joint.transcript import DealerTranscript
-from veil.errors import InternalError, LimitExceeded, Unavailable, Untrusted
+from veil.errors import InternalError, LimitExceeded, Unavailable, Untrusted, VeilError
 from veil.wire.codec import sha256
 from veil.wire.peers.joint_ceremony import CeremonyStep, DealerAccusation
 from veil.wire.signed import Signed
@@ -155,9 +155,10 @@ class Lockstep:
     async def _ask(self, dealer: int, wanted: _Wanted) -> None:
         """Asks one dealer once. A bad post proves nothing to a third party, so it counts as no post."""
         standing, name = self._others[dealer], self._names[self._attempt.peers[dealer]]
-        of_notice = await _trouble(self._read_notice(dealer, standing))
-        standing.trouble = await _trouble(self._fetch_payload(dealer, wanted)) or of_notice
-        if standing.trouble not in ("", UNREACHABLE):
+        of_notice = await _failure(self._read_notice(dealer, standing))
+        error = await _failure(self._fetch_payload(dealer, wanted)) or of_notice
+        standing.trouble = _trouble(error) if error else ""
+        if error and not isinstance(error, Unavailable):
             self._note(f"{name}: {standing.trouble}")
         if standing.left:
             self._note(f"{name} has left the ceremony")
@@ -228,16 +229,20 @@ class _Unfit(Untrusted):
     """A post is signed and readable, and cannot be used. The message is this module's own."""
 
 
-async def _trouble(reading: Awaitable[None]) -> str:
-    """Returns what was wrong with another dealer's post, or nothing."""
+async def _failure(reading: Awaitable[None]) -> VeilError | None:
+    """Returns what was wrong with another dealer's post, if anything."""
     try:
         await reading
-    except Unavailable:
+    except (Unavailable, LimitExceeded, _Unfit, Untrusted) as error:
+        return error
+    return None
+
+
+def _trouble(error: VeilError) -> str:
+    if isinstance(error, Unavailable):
         return UNREACHABLE
-    except LimitExceeded:
+    if isinstance(error, LimitExceeded):
         return "it posts more bytes than the step allows"
-    except _Unfit as error:
+    if isinstance(error, _Unfit):
         return f"it posts {error.message}"
-    except Untrusted:
-        return "it posts what it has not signed for this ceremony"
-    return ""
+    return "it posts what it has not signed for this ceremony"

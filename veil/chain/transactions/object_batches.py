@@ -192,7 +192,7 @@ class Applying:
 
 def _is_out_of_gas(error: VeilError) -> bool:
     """True if ``applyObjects`` lacks gas. It reverts without a reason where too little is left to give one."""
-    return isinstance(error, LimitExceeded) or error.message.startswith("the contract refused")
+    return isinstance(error, LimitExceeded | reverts.BareRevert)
 
 
 def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:

@@ -15,6 +15,7 @@ from veil.errors import ConfigInvalid, Untrusted
 from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
+from veil.wire.released import sentences
 
 
 class Level(StrEnum):
@@ -119,7 +120,7 @@ ADVICE_BY_REASON = {
 """Holds the advice for conditions that have several reasons to be False."""
 
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
-_UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
+_UNTRUSTED = tuple(kind.__name__ for kind in _KINDS)
 _DIALLED = "Dialled"
 _DISPENSABLE = (_DIALLED, "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
 """Holds conditions without which a node does its part all the same."""
@@ -184,12 +185,12 @@ def _of_conditions(own: Obj) -> Iterator[CheckResult]:
             yield CheckResult(kind, Level.FAIL, said, "run `veil doctor` in the node's pod, which asks the cluster's API server")
         else:
             level = Level.WARN if kind in _DISPENSABLE or (in_cluster and kind == _ISOLATED) else Level.FAIL
-            untrusted = message.startswith(_UNTRUSTED)
-            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason")), message), untrusted)
+            error_class = entry.get("errorClass") or sentences.error_class_in(message)
+            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason")), error_class), error_class in _UNTRUSTED)
 
 
-def _advice(kind: str, reason: str, message: str) -> str:
-    if kind == "ChainSynced" and message.startswith(f"{ConfigInvalid.__name__}:"):
+def _advice(kind: str, reason: str, error_class: str) -> str:
+    if kind == "ChainSynced" and error_class == ConfigInvalid.__name__:
         return "correct that setting in node.env, and restart the node"
     return ADVICE_BY_REASON.get(reason) or ADVICE.get(kind, "see the node's log")
 

@@ -4,14 +4,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from veil.wire.released import sentences
+
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 LAST_LINES = 3
 """How much of a log is read: a program that could not be started has written nothing else."""
-
-_NOT_IN_INDEX = "does not exist for linux/"
-"""A node says this of an index without an image for it (:mod:`veil.runtime.images.oci`)."""
 
 _NOT_RUNNABLE = b"exec format error"
 """The runtime logs this of a program for another processor. Images may name a wrong one, so nodes try to run every image."""
@@ -21,7 +20,7 @@ _REMEDY = "build the image for that node too, or select nodes by the label kuber
 
 def image_notes(message: str) -> Iterator[str]:
     """Yields the remedy if ``message`` says that an image does not exist for its node."""
-    if _NOT_IN_INDEX in message:
+    if sentences.lacks_platform(message):
         yield f"the image is for other processors than its node's: {_REMEDY}"
 
 

@@ -22,7 +22,7 @@ const REASONS = {
 export const plain = (name = "") => REASONS[name] ?? name.replace(/(?<=[a-z])[A-Z](?=[a-z])/g, (letter) => ` ${letter.toLowerCase()}`);
 
 /** What a condition says: its message, unless that only names the protocol's state. */
-export const saying = ({ reason, message }) => (message && !message.startsWith("SWIM") ? message : plain(reason));
+export const saying = ({ reason, message }) => (message && !reason?.startsWith("Swim") ? message : plain(reason));
 
 /** An event's message without the position in the placement log, which Rounds has. */
 export const eventWords = ({ reason, message }) => (reason === "Placed" ? message.replace(/: shard \d+, .*/, "") : message);

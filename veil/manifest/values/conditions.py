@@ -15,6 +15,7 @@ class StatusCondition(TypedDict, total=False):
     message: str
     lastTransitionTime: str
     observedGeneration: int
+    errorClass: str
 
 
 def conditions_of(obj: Obj) -> list[StatusCondition]:

@@ -8,7 +8,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from veil.backups.snapshots import CANNOT_RESTORE
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
@@ -226,7 +225,7 @@ def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None
 def _copied(state: BackupState, said: BackupAnswer, at_s: int) -> BackupState:
     """A backup that cannot be restored counts as a failure too: no user reads the notes of a scheduled backup."""
     state = replace(state, copies=said.copies, earlier=said.earlier, copied_s=at_s)
-    obstacle = next((note for note in said.notes if note.startswith(CANNOT_RESTORE)), "")
+    obstacle = said.restore_obstacle
     return _failed(state, obstacle, at_s) if obstacle else replace(state, failing=False)
 
 

@@ -21,8 +21,8 @@ class ConditionVerdict(NamedTuple):
     message: str = ""
 
 
-Check = Callable[[], str | ConditionVerdict | Awaitable[str | ConditionVerdict]]
-"""Returns what is wrong in words (empty for nothing), or a verdict with a reason of its own. May raise VeilError instead."""
+Check = Callable[[], str | ConditionVerdict | VeilError | Awaitable[str | ConditionVerdict]]
+"""Returns what is wrong in words (empty for nothing), or a verdict with a reason of its own. May return or raise a VeilError."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,17 +35,19 @@ class Condition:
     bad: str
     check: Check
 
-    async def verdict(self) -> ConditionVerdict:
-        """Runs the check, and returns what it found or raised as a verdict."""
+    async def examine(self) -> tuple[ConditionVerdict, str]:
+        """Runs the check. Returns the verdict, and the name of the error behind it, if there is one."""
         try:
             found = self.check()
             if isinstance(found, Awaitable):
                 found = await found
         except VeilError as error:
-            found = f"{error.reason}: {error.message}"
+            found = error
+        if isinstance(found, VeilError):
+            return ConditionVerdict(False, self.bad, f"{found.reason}: {found.message}"), found.reason
         if isinstance(found, ConditionVerdict):
-            return found
-        return ConditionVerdict(not found, self.bad if found else self.good, found)
+            return found, ""
+        return ConditionVerdict(not found, self.bad if found else self.good, found), ""
 
 
 class NodeHealth:
@@ -81,22 +83,24 @@ class NodeHealth:
             return
         mine = {condition.kind for condition in self._conditions}
         conditions = [
-            entry | {"status": "Unknown", "reason": STARTING, "message": "", "lastTransitionTime": self._now()}
-            if entry["type"] in mine
-            else entry
+            new_condition(entry["type"], None, STARTING, "", before=(), now=self._now()) if entry["type"] in mine else entry
             for entry in node.get("status", {}).get("conditions", [])
         ]
         self._store.put({**node, "status": {**node.get("status", {}), "conditions": conditions}})
 
     async def sync(self) -> None:
         """Runs all checks, and writes what they found once the registry has this node under its name."""
-        verdicts = [(condition, await condition.verdict()) for condition in self._conditions]
-        self.found = {condition.kind: verdict for condition, verdict in verdicts}
+        results = {condition.kind: await condition.examine() for condition in self._conditions}
+        self.found = {kind: verdict for kind, (verdict, _) in results.items()}
         node, facts = self._store.find("Node", "", self._name()), self._facts()
         if node is None or (node, self.found, facts) == self._written:
             return
         status = dict(node.get("status", {}))
         before, now = conditions_of(node), self._now()
         shown = [entry for entry in before if entry["type"] not in self.found]
-        shown += [new_condition(kind, *verdict, before=before, now=now) for kind, verdict in self.found.items()]
+        for kind, (verdict, error_class) in results.items():
+            entry = new_condition(kind, *verdict, before=before, now=now)
+            if error_class:
+                entry["errorClass"] = error_class
+            shown.append(entry)
         self._written = (self._store.put({**node, "status": {**status, **facts, "conditions": shown}}), self.found, facts)

@@ -58,6 +58,8 @@ class EpochKeeper:
         self._next: EpochRow | None = None
         self._next_problem = ""
         self._refused: list[EpochRow] = []
+        self.error: VeilError | None = None
+        """The error behind :attr:`problem`, if there is one."""
         self.problem = "no key epoch was read from the chain yet"
 
     @property
@@ -127,16 +129,18 @@ class EpochKeeper:
         await self._forget({row.digest for row in proposed})
         if active is None or active in self._refused:
             self.problem = "the registry has no active key epoch" if active is None else f"epoch {active.epoch} is not accepted"
+            self.error = None
             await self._work_with(None)
             return
         try:
             await self._load(active)
         except VeilError as error:
             self.problem = f"{error.reason}: {error.message}"
+            self.error = error
             if self._working != active.digest:
                 await self._work_with(None)
             raise
-        self.problem = ""
+        self.problem, self.error = "", None
         await self._work_with(active.digest)
         await self._prepare()
 

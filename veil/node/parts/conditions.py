@@ -48,7 +48,7 @@ def make_health(
     funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
-        Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.problem),
+        Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.error or state.follower.problem),
         Condition("ChainEndpointsAgree", "Agree", "EndpointLeft", lambda: "; ".join(chain.endpoints.complaints)),
         Condition("BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.final(_finality(base, state), chain.missing_levels)),
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
@@ -58,7 +58,7 @@ def make_health(
             "KeysReady",
             "EpochComplete",
             "EpochIncomplete",
-            lambda: epochs.refusal or epochs.problem or work.placement.pads_problem,
+            lambda: epochs.refusal or epochs.error or epochs.problem or work.placement.pads_problem,
         ),
         Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.key_holders(state.projection, epochs.parts)),
         Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),

@@ -114,7 +114,7 @@ class Auditing:
         shard, sequence, index = parse_name(name)
         row = self._local.view.log_at(shard, sequence) if shard < SHARDS else None
         if row is None or (index is not None and index >= row.count):
-            raise NotFound(f'placements.veil.dev "{name}" not found', hint="`veil get placements` lists the newest")
+            raise NotFound.of_object("placements.veil.dev", name, hint="`veil get placements` lists the newest")
         gaps: dict[str, str] = {}
         try:
             batch = decode(await self._mesh.get(row.data, deadline_s=ASK_DEADLINE_S), LeafBatch)

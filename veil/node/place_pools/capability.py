@@ -11,13 +11,13 @@ from veil.node.parts.capability import Capability, CoreParts
 from veil.node.place_pools.plan import WaitingWorkload, pools_of
 from veil.node.place_pools.pool import PlacePool, PoolHost, delete_pool
 from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
-from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import WORKLOAD, anchored
 from veil.store.envelopes import envelope_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.placement.takeovers import OfferedPlaces
+from veil.wire.released import sentences
 
 QUIET_GATHERS = 3
 LOOKS_MAX = 4
@@ -70,7 +70,7 @@ class PlacePoolsCapability(Capability):
     def _reported_unshown(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:
             self._running[key.object_id][0].reasons[key.replica] = status.reason
-        elif not status.message.startswith(IN_QUEUE):
+        elif not sentences.is_queued(status.message):
             self._early.discard(key)
         elif len(self._early) < EARLY_MAX:
             self._early.add(key)
@@ -85,7 +85,7 @@ class PlacePoolsCapability(Capability):
         key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
         if status.get("message") or status.get("node"):
             self._early.discard(key)
-        if event.type != "DELETED" and str(status.get("message", "")).startswith(IN_QUEUE):
+        if event.type != "DELETED" and sentences.is_queued(status.get("message", "")):
             self._has_news |= key not in self._queued
             self._queued.add(key)
             return

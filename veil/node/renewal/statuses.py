@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from enum import StrEnum
 
 from veil.ceremony.committee import read_report
 from veil.errors import Untrusted, VeilError
@@ -21,7 +22,15 @@ from veil.wire.policy import DECISIONS_PER_CANDIDATE, read_policy
 KEY_RENEWAL = "key-renewal/1"
 DEADLINE_S = 3.0
 
-_OTHER_PLAN = "has another plan (it needs the same release and active epoch)"
+
+class MemberAbsence(StrEnum):
+    """Says why a member does not work on the plan."""
+
+    SILENT = "does not answer (start, update or remove it)"
+    NO_CONSENT = "has no standing consent (`veil key renewal on` there)"
+    STOPPED = "needs its operator (`veil why keys` there)"
+    NOT_READY = "is not ready (`veil why keys` there)"
+    OTHER_PLAN = "has another plan (it needs the same release and active epoch)"
 
 
 def name_in(projection: Projection, peer: bytes) -> str:
@@ -36,12 +45,12 @@ class CommitteeStatuses:
     projection: Projection
     plan: RenewalPlan
     heard: Mapping[bytes, RenewalStatus]
-    absent: Mapping[bytes, str]
+    absent: Mapping[bytes, MemberAbsence]
 
     @property
     def is_abandoned(self) -> bool:
         """True if a member works on another plan."""
-        return _OTHER_PLAN in self.absent.values()
+        return MemberAbsence.OTHER_PLAN in self.absent.values()
 
     def absence(self, peers: Iterable[bytes]) -> str:
         """Says which of ``peers`` do not work on the plan, and why; empty if all do."""
@@ -96,21 +105,23 @@ class CommitteeStatuses:
 async def ask_committee(mesh: Mesh, projection: Projection, plan: RenewalPlan, own: RenewalStatus) -> CommitteeStatuses:
     """Asks each member once. The mesh proves who answers, and no node passes on another's status."""
 
-    async def ask(peer: PeerId) -> RenewalStatus | str:
+    async def ask(peer: PeerId) -> RenewalStatus | MemberAbsence:
         if peer == mesh.peer_id:
             return own
         try:
             status = decode(await mesh.request(peer, KEY_RENEWAL, b"", deadline_s=DEADLINE_S), RenewalStatus)
         except VeilError:
-            return "does not answer (start, update or remove it)"
+            return MemberAbsence.SILENT
         if status.state == "off":
-            return "has no standing consent (`veil key renewal on` there)"
+            return MemberAbsence.NO_CONSENT
         if status.state == "stopped":
-            return "needs its operator (`veil why keys` there)"
+            return MemberAbsence.STOPPED
         if not status.plan:
-            return "is not ready (`veil why keys` there)"
-        return status if status.plan == digest(plan) else _OTHER_PLAN
+            return MemberAbsence.NOT_READY
+        return status if status.plan == digest(plan) else MemberAbsence.OTHER_PLAN
 
     found = dict(zip(plan.committee, await asyncio.gather(*(ask(PeerId(peer)) for peer in plan.committee)), strict=True))
     heard = {peer: one for peer, one in found.items() if isinstance(one, RenewalStatus)}
-    return CommitteeStatuses(projection, plan, heard, {peer: one for peer, one in found.items() if isinstance(one, str)})
+    return CommitteeStatuses(
+        projection, plan, heard, {peer: one for peer, one in found.items() if isinstance(one, MemberAbsence)}
+    )

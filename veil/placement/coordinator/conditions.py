@@ -1,16 +1,17 @@
 """Tells users why a replica waits for a node: one reason at a time, and each once."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.effects import Effects, Show
 from veil.placement.local import Local
-from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules.eligibility import anchored, runs_once
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
+from veil.wire.released.sentences import IN_QUEUE
 from veil.wire.site_rules import SiteRule
 
 _SITE_REASONS = tuple(rule.value for rule in SiteRule)
@@ -52,8 +53,19 @@ _CONDITIONS = {
 }
 """How a round's end is told to people."""
 
-_SUCCEEDED = "Completed", "it had succeeded when its node stopped reporting"
-_LOST = reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time"
+
+class _ShownCondition(NamedTuple):
+    reason: str = ""
+    message: str = ""
+    is_queued: bool = False
+    has_ended: bool = False
+
+
+_NONE = _ShownCondition()
+_SUCCEEDED = _ShownCondition("Completed", "it had succeeded when its node stopped reporting", has_ended=True)
+_LOST = _ShownCondition(
+    reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time", has_ended=True
+)
 
 
 def condition_of(reason: str) -> str:
@@ -75,7 +87,7 @@ class Conditions:
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
         self._leases = leases
-        self._shown: dict[ReplicaKey, tuple[str, str]] = {}
+        self._shown: dict[ReplicaKey, _ShownCondition] = {}
         self._queued_s: dict[ReplicaKey, float] = {}
         """When each was first shown to wait for the committee."""
         self._queue_due_s: float | None = None
@@ -88,11 +100,12 @@ class Conditions:
 
     def of(self, key: ReplicaKey) -> tuple[str, str]:
         """Returns the reason and the message that were shown last; empty for none."""
-        return self._shown.get(key, ("", ""))
+        condition = self._shown.get(key, _NONE)
+        return condition.reason, condition.message
 
     def has_ended(self, key: ReplicaKey) -> bool:
         """True if the replica has had its one run, and gets no other node."""
-        return self.of(key) in (_LOST, _SUCCEEDED)
+        return self._shown.get(key, _NONE).has_ended
 
     def heard(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Takes a holder's status. The success of a replica that runs at most once outlasts its lease."""
@@ -104,9 +117,12 @@ class Conditions:
         """Shows what the committee knows of a replica that runs at most once, unless its holder is heard here."""
         if self._leases.get(key) is not None or not runs_once(self.local.view, key.object_id):
             return []
-        reason, message = self._shown[key] = _SUCCEEDED if has_succeeded else _LOST
+        end = self._shown[key] = _SUCCEEDED if has_succeeded else _LOST
         status = InstanceStatus(
-            phase="Succeeded" if has_succeeded else "Failed", reason=reason, message=message, observed_s=self.local.wall_s()
+            phase="Succeeded" if has_succeeded else "Failed",
+            reason=end.reason,
+            message=end.message,
+            observed_s=self.local.wall_s(),
         )
         return [Show(key, status)]
 
@@ -119,24 +135,25 @@ class Conditions:
         """Returns how long ago the replica was first shown to wait for the committee; infinity if it was not."""
         return self.local.now() - self._queued_s.get(key, float("-inf"))
 
-    def show(self, key: ReplicaKey, reason: str, message: str) -> Effects:
+    def show(self, key: ReplicaKey, reason: str, message: str, *, is_queued: bool = False) -> Effects:
         """Shows a replica's reason when it changes.
 
         An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
         """
         reason, message = self.told(key, reason, message)
-        (before, said), lease = self.of(key), self._leases.get(key)
+        before, lease = self._shown.get(key, _NONE), self._leases.get(key)
         busy = reason in (reasons.PLACING, reasons.APPENDING)
         if lease is not None:
             lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason
             return []
         if self.has_ended(key):
             return []
-        is_known = before == reason and (said == message or not (reason in _SITE_REASONS or IN_QUEUE in said + message))
-        if is_known or (busy and before in _CONDITIONS.values()):
+        shows_new_words = reason in _SITE_REASONS or is_queued or before.is_queued
+        is_known = before.reason == reason and (before.message == message or not shows_new_words)
+        if is_known or (busy and before.reason in _CONDITIONS.values()):
             return []
-        self._shown[key] = reason, message
-        if message.startswith(IN_QUEUE):
+        self._shown[key] = _ShownCondition(reason, message, is_queued)
+        if is_queued:
             self._queued_s.setdefault(key, self.local.now())
         message = message[:REASON_MAX_CHARS]
         return [Show(key, InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s()))]
@@ -159,9 +176,9 @@ class Conditions:
             self._all_due_s = now + QUEUE_SHOWN_LEASES * settings.lease_s
         effects: Effects = []
         for place, keys in enumerate(waiting):
-            if due := [key for key in keys if shows_all or not self.of(key)[1].startswith(IN_QUEUE)]:
+            if due := [key for key in keys if shows_all or not self._shown.get(key, _NONE).is_queued]:
                 message = f"{IN_QUEUE}: {_ahead(queue.ahead_of(place))}"
-                effects += [effect for key in due for effect in self.show(key, reasons.PLACING, message)]
+                effects += [effect for key in due for effect in self.show(key, reasons.PLACING, message, is_queued=True)]
         return effects
 
     def told(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:

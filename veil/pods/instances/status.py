@@ -152,9 +152,8 @@ def _of_pod(plan: InstancePlan, pod: PodView | None, now_s: float, notice: str) 
         if found.running:
             healths[planned.name] = ContainerHealth(started=found.started, ready=found.ready and pod.silent_since_s is None)
     seen = Observation(now_s=now_s, histories=histories, troubles=troubles, healths=healths)
-    status = plain.instance_status(plan, actual, seen, pulling=(), refused=notice)
-    said = next((one.said for one in troubles.values() if one.message == status.message), "")
-    return PodReport(status, said or _memory_words(pod, status))
+    status, cause = plain.instance_status(plan, actual, seen, pulling=(), refused=notice)
+    return PodReport(status, cause or _memory_words(pod, status))
 
 
 def _as_container(planned: Planned, found: ContainerView, now_s: float) -> Container:
@@ -196,7 +195,7 @@ def _memory_words(pod: PodView | None, status: InstanceStatus) -> str:
 
 def _late(plan: InstancePlan, actual: list[Container], now_s: float) -> InstanceStatus:
     seen = Observation(now_s=now_s, began_s=now_s - plan.deadline_s - 1)
-    return plain.instance_status(replace(plan, deadline_s=max(1, plan.deadline_s)), actual, seen, pulling=())
+    return plain.instance_status(replace(plan, deadline_s=max(1, plan.deadline_s)), actual, seen, pulling=()).status
 
 
 def _failure(plan: InstancePlan, pod: PodView | None, record: PodRecord, now_s: float) -> PodReport:
@@ -210,7 +209,7 @@ def _failure(plan: InstancePlan, pod: PodView | None, record: PodRecord, now_s: 
     rules = plan.failure_rules if failed and verdict(plan.failure_rules, planned.name, record.exit_code) is Says.FAIL else ()
     alone = replace(plan, containers=(planned,), inits=(), restarts_max=limit, failure_rules=rules)
     seen = Observation(now_s=now_s, histories={planned.name: History(count=limit or 0, last_s=now_s)})
-    status = plain.instance_status(alone, ended, seen, pulling=())
+    status = plain.instance_status(alone, ended, seen, pulling=()).status
     found = pod.containers.get(planned.name) if pod is not None else None
     trouble = _trouble(planned, found) if found is not None else None
     return PodReport(status, trouble.said if trouble is not None else _memory_words(pod, status))

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from veil.errors import DigestMismatch, ImageUnavailable
+from veil.wire.released.sentences import NO_SUCH_PLATFORM
 
 MAX_MANIFEST_BYTES = 4 << 20
 MAX_CONFIG_BYTES = 4 << 20
@@ -134,9 +135,7 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [one for one in entries if not one.get("platform")]
     if not ours:
         has = ", ".join(sorted({_platform(entry) for entry in entries})) or "nothing"
-        raise ImageUnavailable(
-            f"image {name} does not exist for linux/{wanted}, only for {has}", hint="use an image for this machine"
-        )
+        raise ImageUnavailable(f"image {name} {NO_SUCH_PLATFORM}{wanted}, only for {has}", hint="use an image for this machine")
     return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
 
 

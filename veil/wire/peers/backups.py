@@ -6,6 +6,7 @@ from msgspec import Meta
 
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message
+from veil.wire.released import sentences
 from veil.wire.scalars import HOOK_TIMEOUT_MAX_S, Bytes16, UInt
 
 BACKUP = "backup/2"
@@ -78,6 +79,11 @@ class BackupAnswer(BackupProgress, frozen=True, tag="veil/backup-progress.2"):
     """After a listing: true if the node has no file of the claim."""
     is_stopped: bool = False
     """After a BackupStop: true if the restore has ended, and has not replaced the data."""
+
+    @property
+    def restore_obstacle(self) -> str:
+        """Returns why the new backup cannot be restored; empty if it can."""
+        return sentences.restore_obstacle_in(self.notes)
 
     def in_old_form(self) -> BackupProgress:
         return BackupProgress(self.done, self.step, self.error, self.copies, self.notes)

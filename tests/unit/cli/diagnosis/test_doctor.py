@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
+from unittest.mock import Mock
 
 import msgspec
 import psutil
@@ -23,9 +24,10 @@ from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.config import load_settings, write_settings
-from veil.errors import ChainUnavailable
+from veil.errors import ChainUnavailable, HeadMismatch
 from veil.identity import Identity
 from veil.node.conditions.disk import FREE_MIN_BYTES
+from veil.node.conditions.health import Condition, NodeHealth
 from veil.store.journal import Journal
 
 ROOT = Path(__file__).parents[4]
@@ -166,6 +168,15 @@ def test_members_of_several_versions_are_named() -> None:
 def test_what_is_not_what_it_claims_is_exit_code_3(message: str) -> None:
     found = told(a_node("n1", condition("Registered"), condition("ChainSynced", "False", "NotSynced", message)))
     assert exit_code(list(found.values())) == 3
+
+
+async def test_the_exit_code_follows_the_errors_class_whatever_its_words() -> None:
+    store = Mock(find=lambda *_: a_node("n1", condition("Registered")))
+    synced = Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: HeadMismatch("a gap"))
+    await NodeHealth(store, lambda: "n1", [synced], lambda: "now").sync()
+    (node,) = store.put.call_args.args
+    node["status"]["conditions"][-1]["message"] = "other words"
+    assert exit_code(list(told(node).values())) == 3
 
 
 def test_members_that_are_away_are_named_and_no_failure_of_this_node() -> None:

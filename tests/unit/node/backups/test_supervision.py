@@ -8,7 +8,6 @@ from tests.unit.node.backups.home import KEY, NEW, OLD, BackupHome
 from veil.api.backups import check_rules, record_rules
 from veil.api.metrics.backups import backup_metrics
 from veil.backups.repositories import claim_password
-from veil.backups.snapshots import CANNOT_RESTORE
 from veil.errors import Conflict, ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
@@ -17,6 +16,7 @@ from veil.node.backups.supervision import COPIES_AT_ONCE
 from veil.objects.claims.views import shown
 from veil.store.backup_records import backed_claims
 from veil.wire.codec import encode
+from veil.wire.released.sentences import CANNOT_RESTORE
 
 pytestmark = pytest.mark.looptime
 DAY_S = 86400

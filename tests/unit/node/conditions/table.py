@@ -24,4 +24,4 @@ def health_of(**parts: Any) -> Health:
 
 async def verdict(kind: str, health: Health) -> ConditionVerdict:
     """Returns what the condition ``kind`` says now."""
-    return await next(one for one in health.table if one.kind == kind).verdict()
+    return (await next(one for one in health.table if one.kind == kind).examine())[0]

@@ -65,5 +65,7 @@ async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> Non
     ("epoch", "pads", "said"), [("", "first pads", "first pads"), ("", "", ""), ("no epoch", "first pads", "no epoch")]
 )
 async def test_keys_are_ready_once_the_committee_holds_this_nodes_pads(epoch: str, pads: str, said: str) -> None:
-    health = health_of(keys=Mock(epochs=Mock(problem=epoch, refusal=None)), work=MagicMock(placement=Mock(pads_problem=pads)))
+    health = health_of(
+        keys=Mock(epochs=Mock(problem=epoch, refusal=None, error=None)), work=MagicMock(placement=Mock(pads_problem=pads))
+    )
     assert (await verdict("KeysReady", health)).message == said

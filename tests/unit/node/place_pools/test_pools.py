@@ -18,6 +18,7 @@ from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources, encode_envelope
 from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
+from veil.wire.released.sentences import IN_QUEUE
 from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.looptime
@@ -149,7 +150,7 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
     assert (len(cluster.waits), cluster.deleted) == (len(ALIKE), [])
 
 
-@pytest.mark.parametrize(("said_next", "pools"), [(reasons.IN_QUEUE, 1), ("a round is open", 0)])
+@pytest.mark.parametrize(("said_next", "pools"), [(IN_QUEUE, 1), ("a round is open", 0)])
 async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, said_next, pools):
     read, node = {}, Mock(**{"upkeep.writer": AsyncMock(), "work.placement.local.settings": LAN})
     node.work.placement.local.random.bytes = bytes
@@ -157,7 +158,7 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
     home = capability.PlacePoolsCapability(node)
-    for message in (reasons.IN_QUEUE, said_next):
+    for message in (IN_QUEUE, said_next):
         for one in ALIKE:
             node.state.reports.on_unshown(one.keys[0], InstanceStatus(phase="Pending", message=message, observed_s=0))
     read.update({one.envelope.object_id: Mock(envelope=one.envelope, generation=1) for one in ALIKE})

@@ -7,7 +7,6 @@ import pytest
 from tests.unit.placement.simulator.nodes import NODE, SMALL
 from tests.unit.placement.takeovers.succession import HOME, ROOMY, SuccessionWorld
 from veil.placement.log.takeovers import POOL_MAX_S
-from veil.placement.reasons import IN_QUEUE
 from veil.placement.rules import ranking
 from veil.rollout.strategy import Strategy, StrategyType
 from veil.wire import compatibility
@@ -16,6 +15,7 @@ from veil.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.wire.placement.rounds import ContentKeyShare, Decline
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
 from veil.wire.placement.waiting import TryAgain
+from veil.wire.released.sentences import IN_QUEUE
 
 QUARTERS = Strategy(max_surge=8, max_unavailable=7)
 IN_PLACE = Strategy(max_surge=0, max_unavailable=1)
