@@ -201,3 +201,11 @@ async def test_a_node_that_cannot_read_a_cronjob_sends_editors_to_a_home_node(ap
     served.store.put(a_workload() | {"kind": "CronJob", "spec": {}})
     assert is_refused(await apply(api, a_claim(), "eve"))
     assert (await apply(api, manifest("Pod"), "eve"))[0] == 201
+
+
+async def test_a_pool_and_a_pod_of_the_virtual_node_need_the_label_too(api: Asker) -> None:
+    spec = {"selector": "a=b", "maxSlots": 1, "slot": {"cpu": "1", "memory": "64Mi"}}
+    for obj in (a_workload("pool") | {"kind": "TaskPool", "spec": spec}, manifest("Pod", once=True)):
+        with_path = obj | {"spec": obj["spec"] | {"volumes": [{"name": "v", "hostPath": {"path": "/srv"}}]}}
+        assert is_refused(answer := await apply(api, with_path, "eve")), answer
+        assert (await apply(api, obj, "eve"))[0] == 201
