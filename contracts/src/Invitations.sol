@@ -2,43 +2,13 @@
 pragma solidity ^0.8.24;
 
 import {Ballots} from "./Ballots.sol";
+import {Invitation, InvitationStatus, JoinKind, JoinRequest, OpenInvitations} from "./OpenInvitations.sol";
 import {Signatures} from "./Signatures.sol";
-import {JoinKind, Joiner} from "./VeilRegistryOrganisations.sol";
-
-enum InvitationStatus {
-    None,
-    Open,
-    Requested,
-    Admitted,
-    Revoked,
-    Expired
-}
-
-/// @dev `consent` is the account's signature of the request's digest, and `signature` the ticket's.
-struct JoinRequest {
-    bytes32 peerID;
-    address account;
-    bytes proof;
-    bytes host;
-    bytes consent;
-    bytes signature;
-}
-
-/// @dev `voter`: the inviter's number of joining. `expiry` in seconds. `digest` is that of `request`, 0 before there is one.
-struct Invitation {
-    bytes32 name;
-    JoinKind kind;
-    InvitationStatus status;
-    address inviter;
-    uint64 voter;
-    uint64 expiry;
-    bytes32 digest;
-    JoinRequest request;
-}
+import {Joiner} from "./VeilRegistryOrganisations.sol";
 
 /// @title How organisations, further nodes and witnesses join a founded cluster
 /// @notice An invitation is known by its ticket, the address of a one-time key. That key signs one request and gives no other right.
-abstract contract Invitations is Ballots {
+abstract contract Invitations is Ballots, OpenInvitations {
     /// @notice How many open invitations an organisation can have.
     uint256 public constant INVITATIONS_MAX = 16;
     /// @notice How long an invitation can last.

@@ -2,6 +2,7 @@
 pragma solidity ^0.8.24;
 
 import {Membership} from "./Membership.sol";
+import {Invitation, JoinKind, OpenInvitations} from "./OpenInvitations.sol";
 import {RECORDS_MAX} from "./Roster.sol";
 import {Node, Organisation, OrganisationsStorage, nodesStorage, organisationsStorage} from "./Storage.sol";
 
@@ -33,10 +34,13 @@ abstract contract Organisations is Membership {
         }
     }
 
-    /// @notice Name an organisation. Its key or a holder of NODE_ADMIN may call this.
+    /// @notice Name an organisation. Its key or a holder of NODE_ADMIN may call this. The key cannot take the name of an open
+    /// invitation.
     /// @param name a DNS label that begins with a letter, padded with zeros
     function renameOrganisation(address organisation, bytes32 name) external whenNotPaused {
-        if (_keyed(organisation, NODE_ADMIN).name != name) _rename(organisation, name);
+        if (_keyed(organisation, NODE_ADMIN).name == name) return;
+        if (_isFounded() && !hasRole(NODE_ADMIN, msg.sender)) _requireNotInvited(name);
+        _rename(organisation, name);
     }
 
     /// @notice The key offers its place to another account, which accepts with the same call. Naming the present key withdraws
@@ -201,6 +205,17 @@ abstract contract Organisations is Membership {
     function _keyed(address organisation, bytes32 role) internal view returns (Organisation storage o) {
         o = _recorded(organisation);
         if (msg.sender != o.key && !hasRole(role, msg.sender)) revert NotOrganisationKey(organisation, msg.sender);
+    }
+
+    /// @dev One member could otherwise block an admission. The name of a further node only labels its invitation.
+    function _requireNotInvited(bytes32 name) private view {
+        OpenInvitations invitations = OpenInvitations(organisationsStorage().council);
+        address[] memory tickets = invitations.openTickets();
+        for (uint256 i = 0; i < tickets.length; ++i) {
+            // slither-disable-next-line calls-loop,unused-return
+            (Invitation memory invitation,,) = invitations.getInvitation(tickets[i]);
+            if (invitation.name == name && invitation.kind != JoinKind.Node) revert NameTaken(name);
+        }
     }
 
     function _seatAccount(address organisation, Organisation storage o) private view returns (address) {

@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
+import {JoinKind} from "./OpenInvitations.sol";
 import {Organisations} from "./Organisations.sol";
 import {Node, NodeStatus, nodesStorage, organisationsStorage} from "./Storage.sol";
-
-enum JoinKind {
-    Organisation,
-    Node,
-    Witness
-}
 
 /// @dev `proof`: the peer key's Ed25519 signature that `account` may speak for it.
 struct Joiner {

@@ -209,6 +209,32 @@ contract CouncilTest is Founded {
         }
     }
 
+    function test_no_member_blocks_an_admission_by_taking_the_invited_name() public {
+        admit(4, JoinKind.Witness, 1);
+        ask(5, JoinKind.Organisation, 1);
+        for (uint256 machine = 3; machine <= 4; ++machine) {
+            refused(machine, Organisations.NameTaken.selector);
+            records.renameOrganisation(VM.addr(machine), label());
+        }
+        approve(1);
+        approve(2);
+        require(status() == InvitationStatus.Admitted, "the majority admits");
+    }
+
+    function test_an_invitation_keeps_its_name_only_while_it_is_open_and_not_from_a_majority() public {
+        invite(JoinKind.Witness, 1);
+        VM.warp(block.timestamp + 1 days);
+        by(3);
+        records.renameOrganisation(VM.addr(3), label());
+        invite(JoinKind.Node, 1);
+        by(3);
+        records.renameOrganisation(VM.addr(3), label());
+        invite(JoinKind.Organisation, 3);
+        for (uint256 voter = 1; voter <= 2; ++voter) vote(voter, abi.encodeCall(records.renameOrganisation, (VM.addr(1), label())));
+        refused(1, Organisations.NameTaken.selector);
+        records.checkName(label());
+    }
+
     function test_names_are_unique_labels() public {
         bytes32[6] memory wrong = [bytes32(0), "Upper", "0x12", "end-", "a.b", "a\x00b"];
         for (uint256 i = 0; i < wrong.length; ++i) {

@@ -321,3 +321,15 @@ async def test_an_upgraded_registry_names_its_organisations_and_the_last_release
         assert [(row.id, row.name, row.seat) for row in projection.organisations()] == [(who, "acme", identity.peer_id)]
     assert await asyncio.to_thread(old.read) == {WEB.hex(): (1, "after")}
     await client.close()
+
+
+async def test_a_registry_of_four_contracts_is_named_and_upgraded(tmp_path: Path, chain: Anvil | Geth) -> None:
+    old = await deployed_by("0.8.0", tmp_path, chain)
+    client = await old.client()
+    await client.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"space")
+    assert (await status(client)).earlier_release == "0.8.0"
+    await schedule_upgrade(client)
+    await client.apply_object(2, WEB, Generation(0), b"after")
+    assert (await status(client)).earlier_release == ""
+    assert await asyncio.to_thread(old.read) == {WEB.hex(): (1, "after")}
+    await client.close()

@@ -140,7 +140,7 @@ _MEANINGS: dict[str, Meaning] = {
     "NotSeat": Meaning(Forbidden, "{0} is not the account of a seat or a witness", _LIST),
     "NotOwnNode": Meaning(Conflict, "node {0} is no member node of the organisation {1}", _LIST),
     "WrongName": Meaning(InvalidInput, "{0} cannot be the name of an organisation", "use a DNS label that begins with a letter"),
-    "NameTaken": Meaning(AlreadyExists, "an organisation or a witness already has the name {0}", "choose another name"),
+    "NameTaken": Meaning(AlreadyExists, "a member or an open invitation already has the name {0}", "choose another name"),
     "LastOrganisation": Meaning(Conflict, "{0} is the cluster's last organisation", "to end the cluster, stop its nodes"),
     "NotCouncil": Meaning(Forbidden, "{0} is not the council", "ask a member for an invitation"),
     "NotFounded": Meaning(Conflict, "an administrator runs this registry, and it has no council", "see `veil node leave`"),

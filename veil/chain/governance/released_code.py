@@ -23,6 +23,7 @@ EARLIER = {
     "fd0d686346795c3fc1ef0e00a7ec0f3db0961443a6a49f8981beaaf26b98cd90": "0.1.0",
     "1e6b97d89ede7329bac508a5aa6f0e9f183cdda75644221ecc76be4d9c7cf7c0": "0.2.0 or 0.3.0",
     "afb0876d24751d06932b542a94552aa62df765b9ae4d6bdf81ed8f89e1fcfca0": "0.4.0 to 0.7.0",
+    "b4ef3ab882aa4eeb8e4e0b14b54a2070e03fd321f6071c6fa8c5c8c4a43f58b5": "0.8.0",
 }
 """Names the releases before this one by the :func:`fingerprint` of their implementation."""
 
@@ -33,9 +34,11 @@ async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -
     for address, mark in ((code, b"\xaa"), (extension, b"\xbb")):
         found = found.replace(bytes.fromhex(address[2:]), mark * 20)
     behind = await _code_at(endpoints, extension)
-    with suppress(Refused):  # the code of the first releases has two contracts
+    with suppress(Refused):  # the code of earlier releases has fewer contracts
         stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
         behind = behind.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await _code_at(endpoints, stakes)
+        organisations = Address(await Contract(endpoints, stakes).read("organisationsExtension"))
+        behind = behind.replace(bytes.fromhex(organisations[2:]), b"\xdd" * 20) + await _code_at(endpoints, organisations)
     return bytes(keccak(keccak(found) + keccak(behind))).hex()
 
 
