@@ -34,6 +34,7 @@ def role_address(role: bytes) -> Address:
     return Address(to_checksum_address(bytes(keccak(preimage))[:20]))
 
 
+@lru_cache(maxsize=256)
 def organisation_role(organisation: Address) -> bytes:
     """Returns the role that owns an organisation's namespaces in a founded cluster. Its member nodes' accounts hold it."""
     return bytes(keccak(abi_encode(["bytes32", "address"], [b"veil.organisation", organisation])))

@@ -6,6 +6,7 @@ from functools import lru_cache
 
 from veil import __version__
 from veil.access.access import Access
+from veil.access.departed import owner_has_departed
 from veil.chain.records import ASK_FREELY, role_id
 from veil.errors import WireInvalid
 from veil.placement.ports import Asker
@@ -49,7 +50,12 @@ class NodeView:
         self.access = Access(projection)
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """Returns the object's row; None also for a Workload whose envelope is unreadable or was copied from another object."""
+        """Returns the object's row; None also for a Workload that no node may run.
+
+        Its envelope is then unreadable or was copied from another object, or its organisation is no member any more.
+        """
+        if kind == KINDS["Workload"] and owner_has_departed(self._projection, object_id):
+            return None
         row = self._projection.object(kind, object_id)
         unreadable = row is not None and kind == KINDS["Workload"] and not row.deleting and envelope_of(row) is None
         return None if unreadable else row

@@ -367,6 +367,18 @@ class Projection:
             found.setdefault(role, []).append(account)
         return found
 
+    def vacant_roles(self) -> Mapping[bytes, list[Address]]:
+        """Returns the former holders of each role that has lost all of them."""
+
+        def read() -> dict[bytes, list[Address]]:
+            held, vacant = self.roles(), defaultdict(list)
+            for role, account, _ in self._tables.scan(ROLES):
+                if role not in held:
+                    vacant[role].append(account)
+            return dict(vacant)
+
+        return self._once(ROLES.name, "vacant", read)
+
     def owner_role(self, owner: Address) -> bytes:
         """The role that the address ``owner`` stands for; empty for an account, and while the registry does not know the role."""
         row = self._once(OWNER_ROLES.name, owner, lambda: self._tables.read(OWNER_ROLES, owner))

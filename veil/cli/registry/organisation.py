@@ -93,7 +93,8 @@ async def _votes(withdraw: str | None, keystore: Path | str | None, directory: P
 def expel(which: str, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Remove ORGANISATION with its nodes, validator, votes and invitations. Its nodes' replicas start elsewhere.
 
-    In a founded cluster this is a vote, and more than half of all organisations must cast it. Elsewhere an administrator does it.
+    In a founded cluster this is a vote, and more than half of all organisations must cast it. All nodes then end the replicas of
+    its namespaces, and keep their claims' data. Elsewhere an administrator does it, and its workloads go on.
     """
 
     async def act() -> dict[str, Any]:
@@ -112,7 +113,7 @@ def expel(which: str, output: str, keystore: Path | str | None, directory: Path)
 def leave(which: str, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Take ORGANISATION and all its nodes out of a founded cluster at once. Its key signs.
 
-    Delete or transfer its namespaces and drain its nodes first: it cannot do so afterwards.
+    Delete or transfer its namespaces and drain its nodes first: it cannot do so afterwards, and its workloads end.
     """
 
     async def act() -> dict[str, Any]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from typing import Any
 
+from veil.access.departed import owner_has_departed
 from veil.agent.plan.builds import by_digest
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import in_place
@@ -172,7 +173,7 @@ def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> 
     if binding.state == "superseded":
         return False
     row = projection.object(KINDS["Workload"], binding.object_id)
-    return not caught_up or (row is not None and not row.deleting)
+    return not caught_up or (row is not None and not row.deleting and not owner_has_departed(projection, binding.object_id))
 
 
 def template_of(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:
