@@ -54,10 +54,14 @@ def harden(*, shows_files: bool = False) -> None:
     ``shows_files``: programs that it starts open its files by ``/proc``. A debugger of the same user can then see it too.
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    libc = ctypes.CDLL(None, use_errno=True)
     if not shows_files:
-        libc.prctl(_PR_SET_DUMPABLE, 0)
-    libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+        hide()
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def hide() -> None:
+    """Closes this process's memory, files and folders in ``/proc`` to other processes of its user."""
+    ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 0)
 
 
 def rss_bytes() -> int:

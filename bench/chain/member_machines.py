@@ -29,6 +29,7 @@ from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.status import ChainStatus, chain_status
 from veil.types import Generation
 from veil.wire.objects import KINDS, object_id
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy
 
 PROGRAMS = os.environ.get(FOLDERS) or os.pathsep.join(str(Path(__file__).parents[2] / ".setup" / name / "bin") for name in PINNED)
 PATIENCE_S = 180.0
@@ -40,6 +41,8 @@ class MemberMachine:
 
     chain: RegistryChain
     council: Council
+    source: Path | None = None
+    """The tree of another release, whose code the machine runs."""
     process: "subprocess.Popen[bytes] | None" = None
 
     def __init__(self, directory: Path, wire: Wire | None) -> None:
@@ -61,7 +64,9 @@ class MemberMachine:
     def start(self) -> None:
         command = [sys.executable, "-m", "veil", "chain", "run", "--dir", str(self.directory)]
         with self.log.open("ab") as log, self._inside():
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | {FOLDERS: PROGRAMS})
+            self.process = subprocess.Popen(
+                command, stdout=log, stderr=log, cwd=self.source, env=os.environ | {FOLDERS: PROGRAMS}
+            )
 
     def processes(self) -> list[psutil.Process]:
         """Returns the service and its two programs."""
@@ -142,7 +147,7 @@ class MemberMachines:
             self._stack.callback((await asyncio.start_server(machine.forward, "127.0.0.1", machine.rpc_port)).close)
         return machine
 
-    async def found(self, first: MemberMachine, *waiting: MemberMachine) -> None:
+    async def found(self, first: MemberMachine, *waiting: MemberMachine, policy: ClusterPolicy = NEW_CLUSTER) -> None:
         """Starts all machines. Those that are ``waiting`` know only the first, and are no members yet."""
         deployer = LocalSigner.generate()
         genesis = make_genesis(first.directory, "test", registry_address(deployer.address), [deployer.address])
@@ -151,7 +156,7 @@ class MemberMachines:
         for machine in waiting:
             machine.begin(genesis, first)
         founder = Founder(name=first.name, identity=first.identity, account=first.signer.address)
-        self.deployment = await found_registry([first.url], deployer, founder)
+        self.deployment = await found_registry([first.url], deployer, founder, policy=policy)
         await self._connect(first)
 
     async def admit(self, machine: MemberMachine, *approvers: MemberMachine, kind: JoinKind = JoinKind.ORGANISATION) -> None:

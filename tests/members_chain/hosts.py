@@ -65,7 +65,7 @@ class Hosts:
         reached, seen = {}, set()
         while True:
             for machine in self.machines:
-                for path in machine.files.root.glob("signed-*.json"):
+                for path in machine.files.programs.glob("signed-*.json"):
                     with suppress(OSError, ValueError, KeyError):
                         last = json.loads(path.read_bytes())
                         step = (int(last["height"]), last["round"], last["step"])
@@ -82,7 +82,7 @@ def backup_of(machine: MemberMachine) -> Path:
 
 
 def restored(machine: MemberMachine, path: Path, last: object) -> bool:
-    copy = backup_of(machine) / path.name
+    copy = backup_of(machine) / path.relative_to(machine.files.root)
     return copy.exists() and json.loads(copy.read_bytes()) == last
 
 

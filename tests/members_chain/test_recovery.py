@@ -46,12 +46,17 @@ async def test_the_others_remove_lost_validators(tmp_path: Path, veil_chain) -> 
         delta.begin(beta.files.read_genesis(), beta)
         await hosts.write(beta)
 
-        log.info("a new member gets the whole chain, and the witness returns with a new key")
+        log.info("a new member gets the whole chain, and the witness returns with a new key once a majority lets it")
         old_key = witness.files.validator().peer_id
         witness.start()
         await hosts.cluster.admit(delta, beta, gamma)
         await witness.until(lambda status: status.height)
         assert "this machine restarts" in await veil_chain(witness, *words[:2])
+        await level(beta, witness)
+        await hosts.write(beta, 5)
+        await beta.until(lambda status: [one.name for one in status.validators] == ["beta", "delta", "gamma"])
+        for machine in (beta, gamma, delta):
+            await veil_chain(machine, "recover", tmp_path / "third.json", "--with", "witness")
         await beta.until(lambda status: [one.name for one in status.validators] == ["beta", "delta", "gamma", "witness"])
         assert witness.files.validator().peer_id != old_key
         await level(beta, witness)

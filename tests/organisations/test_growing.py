@@ -46,6 +46,7 @@ async def _grow(founders: Founders, booted: BootedMachine) -> None:
     booted.boot()
     await founders.status(a, lambda status: status["survives"] and not status["chain"]["stopped"], "the services are back")
     assert booted.says("systemctl is-active veil-chain veil-node").split() == ["active", "active"]
+    assert booted.says("ps -o user:16= -C geth,cometbft").split() == ["veil-chain", "veil-chain"]
 
     for one, name, approvers, size in ((b, "lab", (a,), (2, 2)), (c, "city", (a, b), (2, 3)), (d, "port", (a, b), (3, 4))):
         joining = founders.types(one, "3. Join", "\n", LINE=await founders.invites(a, name))

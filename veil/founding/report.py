@@ -5,7 +5,9 @@ from pathlib import Path
 
 from veil.chain.organisations.council import Invitation
 from veil.founding.survival import spare_machines, survival, witness_advice
-from veil.members_chain.status import chain_status
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.programs.user import ROOT_WARNING, runs_as_root
+from veil.members_chain.status import advice_on, chain_status
 from veil.store.projection import Projection
 from veil.types import Obj
 
@@ -25,10 +27,13 @@ async def add_chain(directory: Path, report: Obj) -> None:
         "needed": status.needed,
         "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
     }
-    silent = [one.name for one in status.validators if not one.signs]
+    silent = status.silent
     report["next"] += [f"{name}: its validator does not sign (`veil chain status` on its machine)" for name in silent]
     if status.is_stopped and silent:
         report["next"].append("all others, if that machine is lost for good: `veil chain recover`")
+    report["next"] += advice_on(status)
+    if runs_as_root(ChainFiles(directory)):
+        report["next"].append(f"you: {ROOT_WARNING}")
 
 
 def add_members(report: Obj, projection: Projection) -> None:

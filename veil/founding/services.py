@@ -2,7 +2,6 @@
 
 import os
 import re
-import stat
 import sys
 import sysconfig
 from dataclasses import dataclass
@@ -95,11 +94,8 @@ class DetachedServices:
 
 
 def _closed_to_chain(path: Path) -> Path | None:
-    """Returns a folder on the way that the chain's service cannot enter. It is root without capabilities, with its own /tmp."""
-    for folder in (*reversed(path.parents), path):
-        if folder in _PRIVATE or (folder.exists() and (found := folder.stat()).st_uid and not found.st_mode & stat.S_IXOTH):
-            return folder
-    return None
+    """Returns a folder on the way of which the chain's service has its own."""
+    return next((folder for folder in _PRIVATE if path.is_relative_to(folder)), None)
 
 
 def _prefix() -> str:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from veil.durable import replace_file
 from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.history import MembershipHistory
@@ -27,6 +28,12 @@ log = logging.getLogger(__name__)
 REPEATED_BLOCKS = 1000
 REPEATED_BYTES = 1 << 20
 """One height repeats old blocks until it has so many, or this size."""
+
+REMOVAL_WAITS_BLOCKS = 10
+"""After so many blocks without a removal that is due, a validator votes only for a block with it.
+
+One of three validators could otherwise keep the chain running on its own proposals, which never remove it.
+"""
 
 _REMOVAL = b"{"
 """A removal travels through the mempool as JSON. No transaction of Ethereum begins like this."""
@@ -51,6 +58,8 @@ class ChainApplication:
         self._not_new: set[bytes] = set()
         self._parties: tuple[int, list[ChainParty]] = (-1, [])
         """The organisations at one block: a member can send any number of removals that have to be checked."""
+        self._overdue_at: dict[int, int] = {}
+        """The last block that may leave out the bars with each number."""
 
     @property
     def membership(self) -> ChainMembership:
@@ -61,6 +70,10 @@ class ChainApplication:
         """Returns the members' machines. One that has left stays for as long as the chain may need its vote."""
         recent = range(self.head.number - TAKES_BLOCKS - 1, self.head.number + 1)
         return set(map(comet_id, {peer for number in recent for peer in self._history.after(number).peers}))
+
+    def is_retired(self, key: bytes) -> bool:
+        """True if the key was removed, and no block needs its vote any more."""
+        return key in self._history.after(self.head.number - TAKES_BLOCKS).removed
 
     def admits(self, peer: str) -> bool:
         return peer in self.member_ids or peer in self._files.read_peers()
@@ -76,7 +89,12 @@ class ChainApplication:
 
     async def holds(self, transaction: bytes, *, again: bool) -> bool:
         if transaction.startswith(_REMOVAL):
-            return await self._removal_among([transaction]) is not None
+            removal = await self._removal_among([transaction])
+            if removal and removal.bars:
+                self._overdue_at.setdefault(removal.bars.number, self.head.number + REMOVAL_WAITS_BLOCKS)
+            elif again:  # it has lost its majority, or has been applied
+                self._overdue_at.clear()
+            return removal is not None
         return await self._carrier.holds(transaction, again=again)
 
     async def propose(self, waiting: Sequence[bytes]) -> list[bytes]:
@@ -103,8 +121,16 @@ class ChainApplication:
         before = self._history.after(block.number - 1)
         if block.number > start and (block.transactions or proposal.removal or block.number == start + 1):
             lost = proposal.removal.lost if proposal.removal else ()
-            self._history.record(block.number, before.following(await self._registry.membership() or before, lost))
+            bars = proposal.removal.bars if proposal.removal and proposal.removal.bars else before.bars
+            named = await self._registry.membership(bars.organisations) or before
+            self._history.record(block.number, before.following(named, lost, bars))
         return self._history.after(block.number).powers_since(before), self._hash()
+
+    async def signed_twice(self, validator: str, height: int) -> None:
+        owner = next((seat for seat in await self._registry.seats() if comet_id(seat.key) == validator), None)
+        log.error("the validator of %s has signed two blocks at height %d", owner.name if owner else validator, height)
+        if owner:
+            replace_file(self._files.signed_twice(owner.organisation), str(height).encode())
 
     def _hash(self) -> bytes:
         """Returns a value that changes until a new membership is in force, because CometBFT then goes on without a pause.
@@ -140,6 +166,8 @@ class ChainApplication:
             return "it gives other allowances than are due"
         if proposal.removal and not await self._is_due(proposal.removal):
             return "it removes validators without a majority"
+        if not proposal.removal and block.number > self._overdue_at.get(self.membership.bars.number + 1, block.number):
+            return "it leaves out a removal that a majority has signed"
         return await self._geth.execute(block)
 
     async def _repeated(self) -> list[bytes]:
@@ -170,7 +198,7 @@ class ChainApplication:
         return removal if await self._is_due(removal) else None
 
     async def _is_due(self, removal: SignedRemoval) -> bool:
-        if removal.genesis != self._genesis.digest or removal.restart or not {*removal.lost} < {*self.membership.validators}:
+        if removal.genesis != self._genesis.digest or removal.restart or not removal.follows(self.membership):
             return False
         read_at, parties = self._parties
         if read_at != self.head.number:

@@ -39,6 +39,8 @@ class ChainFiles:
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
         self.geth = self.root / "data" / "geth"
+        self.programs = self.root / "programs"
+        """Has what geth and CometBFT write beside their databases. The names of their sockets are links into it."""
         self.geth_socket = self.root / "geth.sock"
         self.comet_socket = self.root / "cometbft.sock"
         self.abci_socket = self.root / "abci.sock"
@@ -48,7 +50,15 @@ class ChainFiles:
         return self.root / "data" / f"consensus-{genesis.digest.hex()[:16]}"
 
     def last_signed(self, genesis: Genesis) -> Path:
-        return self.root / f"signed-{genesis.digest.hex()[:16]}.json"
+        return self.programs / f"signed-{genesis.digest.hex()[:16]}.json"
+
+    def signed_twice(self, organisation: bytes) -> Path:
+        """Returns the file that exists once a block has proved that the organisation's validator signed twice."""
+        return self.root / "data" / "signed-twice" / organisation.hex()
+
+    def for_programs(self, path: Path) -> str:
+        """Returns the programs' name for ``path``. They work in ``root``, and may not enter the node's directory."""
+        return f"/proc/self/cwd/{path.relative_to(self.root)}"
 
     def read_genesis(self) -> Genesis:
         """Raises ConfigInvalid, WireInvalid."""

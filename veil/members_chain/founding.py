@@ -54,9 +54,10 @@ def prepare(
     if files.genesis.exists() and files.read_genesis() != genesis:
         raise _another_chain(files)
     replace_file(files.genesis, genesis.to_bytes())
-    replace_file(files.address, msgspec.json.format(msgspec.json.encode(address)))
+    if not files.address.exists():  # its operator may have edited it
+        replace_file(files.address, msgspec.json.format(msgspec.json.encode(address)))
     files.write_peers((files.read_peers() if files.peers.exists() else {}) | known)
-    return address.rpc_url
+    return files.read_address().rpc_url
 
 
 def _another_chain(files: ChainFiles) -> Conflict:

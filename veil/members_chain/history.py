@@ -20,6 +20,7 @@ class MembershipHistory:
     def __init__(self, files: ChainFiles, genesis: Genesis) -> None:
         self._folder = files.consensus(genesis) / "members"
         self._start = genesis.start
+        self._bars = genesis.bars
         self._changes = sorted(int(path.name) for path in self._folder.glob("[0-9]*"))
         self._cached = lru_cache(maxsize=4)(self._read)
 
@@ -45,5 +46,5 @@ class MembershipHistory:
 
     def _read(self, number: int) -> ChainMembership:
         if number == self._start.number:
-            return ChainMembership(self._start.validators, self._start.removed)
+            return ChainMembership(self._start.validators, self._start.removed, bars=self._bars)
         return msgspec.msgpack.decode((self._folder / str(number)).read_bytes(), type=ChainMembership)

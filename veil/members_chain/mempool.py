@@ -13,7 +13,7 @@ from veil.chain.endpoints.rpc import RpcRefused
 from veil.errors import ChainUnavailable
 from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
-from veil.members_chain.rules.blocks import EvmBlock
+from veil.members_chain.rules.blocks import PRICE_LEAST_WEI, EvmBlock, pays_enough
 
 HELD_BLOCKS = 5
 """The mempool drops a transaction after so many blocks: one behind a gap in its nonces would start empty blocks for ever."""
@@ -38,6 +38,8 @@ class TransactionCarrier:
             return False
         if again or digest in self._blocks_left:
             return digest in self._blocks_left
+        if not pays_enough(transaction):
+            return False
         self._blocks_left[digest] = HELD_BLOCKS
         try:
             await self._geth.call("eth_sendRawTransaction", to_hex(transaction))
@@ -59,6 +61,8 @@ class TransactionCarrier:
             waiting = (await self._geth.call("txpool_content"))["pending"] if await self._geth.has_work() else {}
             for by_nonce in waiting.values():
                 for nonce in sorted(by_nonce, key=int):
+                    if int(by_nonce[nonce].get("maxFeePerGas") or by_nonce[nonce]["gasPrice"], 16) < PRICE_LEAST_WEI:
+                        break  # the account's later ones wait behind it
                     await self._spread(from_hex(by_nonce[nonce]["hash"]))
             await asyncio.sleep(SWEEP_S)
 

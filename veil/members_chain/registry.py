@@ -1,6 +1,7 @@
 """Reads from the registry, at geth's newest block, what the chain has to know."""
 
 from collections import defaultdict
+from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from eth_abi.abi import decode
@@ -12,6 +13,8 @@ from veil.chain.organisation_names import name_in
 from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
 from veil.members_chain.rules.membership import ChainMembership
 from veil.members_chain.rules.removals import ChainParty
+from veil.wire.compatibility import Release
+from veil.wire.policy import least_version_in
 
 VIEW_GAS = 50_000_000
 
@@ -31,6 +34,14 @@ class _Record(NamedTuple):
     offered_key: str
 
 
+class ValidatorSeat(NamedTuple):
+    """Describes an organisation or a witness. ``key`` is empty while it names no validator."""
+
+    organisation: bytes
+    name: str
+    key: bytes
+
+
 def selector(signature: str) -> bytes:
     return keccak(signature.encode())[:4]
 
@@ -42,17 +53,36 @@ class RegistryReader:
         self._geth = geth
         self._registry = registry
 
-    async def membership(self) -> ChainMembership | None:
-        """Returns None if the registry gives no answer."""
+    async def membership(self, barred: Collection[bytes] = ()) -> ChainMembership | None:
+        """Returns None if the registry gives no answer. The keys of ``barred`` organisations are left out."""
         validators = await self._view("validators()", "bytes32[]")
         members = await self._view("chainMembers()", "bytes32[]", "address[]")
         if validators is None or members is None:
             return None
-        return ChainMembership(validators[0], peers=members[0], accounts=tuple(map(from_hex, members[1])))
+        (keys,) = validators
+        if barred:
+            keys = tuple(seat.key for seat in await self.seats() if seat.key and seat.organisation not in barred)
+        return ChainMembership(keys, peers=members[0], accounts=tuple(map(from_hex, members[1])))
+
+    async def seats(self) -> list[ValidatorSeat]:
+        """Returns the oldest first."""
+        seats = []
+        for organisation, record in (await self._records()).items():
+            key = record.validator if any(record.validator) else b""
+            seats.append(ValidatorSeat(from_hex(organisation), name_in(record.name) or organisation, key))
+        return seats
+
+    async def organisation_of(self, account: bytes) -> bytes:
+        answer = await self._view("organisationOf(address)", "address", argument=account.rjust(32, b"\0"))
+        return from_hex(answer[0]) if answer else account
+
+    async def least_version(self) -> Release:
+        (policy,) = await self._view("getClusterPolicy()", "bytes") or (b"",)
+        return least_version_in(policy)
 
     async def names(self) -> dict[bytes, str]:
         """Returns the organisation or witness of each validator key; the oldest, if others have copied the key."""
-        return {record.validator: name_in(record.name) for record in reversed((await self._records()).values())}
+        return {seat.key: seat.name for seat in reversed(await self.seats())}
 
     async def parties(self) -> list[ChainParty]:
         """Returns the organisations that have a vote."""

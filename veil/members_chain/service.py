@@ -5,7 +5,7 @@ import fcntl
 import logging
 import shutil
 from collections.abc import AsyncIterator, Coroutine
-from contextlib import asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
 
 from veil.chain.endpoints.failover import Endpoints
@@ -17,14 +17,15 @@ from veil.loops import RETRY_MAX_S, Backoff
 from veil.members_chain import peers
 from veil.members_chain.application import ChainApplication
 from veil.members_chain.files import ChainFiles
-from veil.members_chain.last_signed import ListeningPeriod, move_up
+from veil.members_chain.last_signed import NOTHING, ListeningPeriod, move_up
 from veil.members_chain.mempool import TransactionCarrier
 from veil.members_chain.programs import abci, comet_log, comet_setup, geth_setup
 from veil.members_chain.programs.children import running, until_it_answers
-from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.programs.comet import CometClient, VotingStep
 from veil.members_chain.programs.comet_setup import BlockPace
 from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.programs.install import PINNED, program
+from veil.members_chain.programs.user import ROOT_WARNING, lay_out, programs_user
 from veil.members_chain.registry import RegistryReader, selector
 from veil.members_chain.status import STOPPED_S
 from veil.types import Address, Clock, SystemClock
@@ -58,6 +59,7 @@ class ChainService:
         self._is_serving = self._may_sign = False
         for name in PINNED:
             program(name)
+        self._user = programs_user()
 
     async def run(self) -> None:
         """Runs until it is cancelled. Raises Conflict if the directory has a service already."""
@@ -66,6 +68,8 @@ class ChainService:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError as error:
                 raise Conflict(f"the chain of {self._files.directory} runs already", hint="see `veil chain status`") from error
+            if self._user.uid == 0:
+                log.warning(ROOT_WARNING)
             backoff = Backoff()
             while True:
                 began_s = self._clock.monotonic_s()
@@ -77,7 +81,9 @@ class ChainService:
     async def _run_geth(self) -> None:
         self._check_room()
         await geth_setup.initialise(self._files, self._genesis)
-        async with running("geth", geth_setup.arguments(self._files, self._genesis), self._files.root):
+        lay_out(self._files, self._user)
+        self._user.give_folder(self._files.geth)
+        async with running("geth", geth_setup.arguments(self._files, self._genesis), self._files.root, self._user):
             await until_it_answers(self._geth.block)
             self._is_serving = self._may_sign = False
             while True:
@@ -96,10 +102,7 @@ class ChainService:
     async def _consensus(self, *, signs: bool) -> AsyncIterator[ChainApplication]:
         carrier = TransactionCarrier(self._geth, self._comet)
         application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
-        arguments = comet_setup.configure(self._files, self._genesis, self._pace, signs=signs)
-        move_up(self._files.last_signed(self._genesis))
-        comet_log.drop_torn_record(self._files.consensus(self._genesis))
-        async with abci.serving(self._files.abci_socket, application), running("cometbft", arguments, self._files.root) as tasks:
+        async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             if not self._is_serving:  # only now has geth all blocks again that it had before a crash
                 await self._geth.serve(self._address.rpc_port)
@@ -110,22 +113,37 @@ class ChainService:
             for task in work:
                 task.cancel()
 
+    def _comet_running(self, *, signs: bool) -> AbstractAsyncContextManager[asyncio.TaskGroup]:
+        arguments = comet_setup.configure(self._files, self._genesis, self._pace, self._user, signs=signs)
+        self._user.give(self._files.abci_socket)
+        self._move_up()
+        with self._user.acting_on(self._files.consensus(self._genesis)) as home:
+            comet_log.drop_torn_record(home)
+        return running("cometbft", arguments, self._files.root, self._user, given=comet_setup.node_key(self._files))
+
+    def _move_up(self, step: VotingStep = NOTHING) -> VotingStep:
+        with self._user.acting_on(self._files.last_signed(self._genesis)) as path:
+            return move_up(path, step)
+
     async def _listen(self) -> None:
-        path, step = self._files.last_signed(self._genesis), None
+        step = None
         async with self._consensus(signs=False) as application:
             is_alone = not self._files.read_peers() and {*application.membership.peers} <= {self._peer}
-            period = ListeningPeriod(self._files.validator().peer_id, move_up(path), self._clock.monotonic_s(), is_alone=is_alone)
+            period = ListeningPeriod(
+                self._files.validator().peer_id, self._move_up(), self._clock.monotonic_s(), is_alone=is_alone
+            )
             while step is None:
                 await asyncio.sleep(LISTEN_S)
                 with suppress(ChainUnavailable):  # CometBFT does not say this while it applies a block
                     state, connected = await self._comet.voting(), await self._comet.peers()
                     step = period.last_step(state, connected, application.head.number, self._clock.monotonic_s())
-        move_up(path, step)
+        self._move_up(step)
 
     async def _watch(self, application: ChainApplication) -> None:
         while True:
             self._check_room()
-            comet_log.drop_old_files(self._files.consensus(self._genesis))
+            with self._user.acting_on(self._files.consensus(self._genesis)) as home:
+                comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:
                 raise _Restart("the organisations have recovered the chain")
             members = application.member_ids if await self._is_current(application) else None
@@ -142,15 +160,21 @@ class ChainService:
         key, registry = self._files.validator().peer_id, RegistryReader(self._geth, self._genesis.registry)
         call, looked_at = selector("setValidator(bytes32)") + key, b""
         while True:
-            if key in application.membership.removed:
+            if application.is_retired(key):
                 self._files.validator_key.unlink()
                 raise _Restart("the organisations have removed this validator, which takes a new key")
-            if looked_at != application.head.state_root and await self._is_current(application):
+            if await self._is_barred(application, registry):
+                looked_at = b""  # it names its key only once that counts, and so shows that it runs
+            elif looked_at != application.head.state_root and await self._is_current(application):
                 looked_at, named = application.head.state_root, await registry.membership()
                 if named and key not in named.validators and await registry.result(call, self._signer.address) is not None:
                     await self._send(call)
                     looked_at = b""
             await asyncio.sleep(self._pace.busy_s)
+
+    async def _is_barred(self, application: ChainApplication, registry: RegistryReader) -> bool:
+        barred = application.membership.bars.organisations
+        return bool(barred) and await registry.organisation_of(from_hex(self._signer.address)) in barred
 
     async def _send(self, call: bytes) -> None:
         if not (await self._geth.account(from_hex(self._signer.address))).gwei:

@@ -72,3 +72,6 @@ TAKEOVERS = ReleaseFeature((0, 8, 0))
 TASK_POOLS = ReleaseFeature((0, 8, 0))  # a replica can be a slot for tasks
 TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in pairs
 UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another network
+
+BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain bars an organisation from validating
+CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain

@@ -21,8 +21,8 @@ from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.recovery import ValidatorRecovery
 from veil.members_chain.registry import RegistryReader
 from veil.members_chain.rules.allowance import AccountState
-from veil.members_chain.rules.blocks import AHEAD_MAX_S, TIP_WEI, BlockProposal, EvmBlock, proposal_in
-from veil.members_chain.rules.genesis import ConsensusStart, Genesis
+from veil.members_chain.rules.blocks import AHEAD_MAX_S, PRICE_LEAST_WEI, TIP_WEI, BlockProposal, EvmBlock, proposal_in
+from veil.members_chain.rules.genesis import ConsensusStart, Genesis, ValidatorBars
 from veil.members_chain.rules.membership import POWER, TAKES_BLOCKS, ChainMembership
 from veil.members_chain.rules.removals import ChainParty, SignedRemoval
 
@@ -39,7 +39,7 @@ PARTIES = [
 class FakeGeth:
     def __init__(self) -> None:
         self.blocks = [FIRST]
-        self.call, self.account = AsyncMock(), AsyncMock(return_value=AccountState(0, 0))
+        self.call, self.account = AsyncMock(return_value="0x"), AsyncMock(return_value=AccountState(0, 0))
 
     async def block(self, number: int = -1) -> EvmBlock:
         return self.blocks[number]
@@ -176,6 +176,9 @@ async def test_a_removal_needs_a_majority_of_organisations_and_lasts(app: ChainA
     registry.return_value = ChainMembership((A, B))
     assert [(await decide(app, one))[0] for one in (good, None)] == [[(B, 0)], []]
     assert not await app.holds(msgspec.json.encode(good), again=True)
+    assert not app.is_retired(B), "its machine keeps the key while the chain may wait for it"
+    await decide(app)
+    assert app.is_retired(B)
 
 
 async def test_a_restart_needs_a_majority_and_undoes_no_block(app, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -213,7 +216,45 @@ async def test_a_restarted_chain_brings_a_newcomer_all_blocks(tmp_path: Path, mo
 
 
 async def test_the_mempool_drops_what_is_mined_and_what_never_is(app: ChainApplication) -> None:
-    assert [await app.holds(one, again=False) for one in (b"any", b"stuck")] == [True, True]
+    fields = {"chainId": 5, "gas": 21_000, "value": 0, "data": b""}
+    mined, stuck, cheap = [
+        await SEAT.sign_transaction(fields | {"nonce": nonce, "gasPrice": PRICE_LEAST_WEI - less})
+        for nonce, less in ((0, 0), (5, 0), (1, 1))
+    ]
+    assert [await app.holds(raw, again=False) for raw in (mined, stuck, cheap)] == [True, True, False]
     for left in reversed(range(HELD_BLOCKS)):
+        await app.finalise(app.head.number + 1, await proposed(app, transactions=(mined,)))
+        assert [await app.holds(raw, again=True) for raw in (mined, stuck)] == [False, left > 0]
+
+
+async def test_each_decision_about_bars_is_signed_and_counts_once(app: ChainApplication, registry: AsyncMock) -> None:
+    out = await signed(SEAT, SECOND, bars=ValidatorBars(1, (b"o" * 20,)))
+    back = await signed(SEAT, SECOND, lost=(), bars=ValidatorBars(2))
+    for bad in (back, replace(out, bars=msgspec.UNSET), replace(out, bars=ValidatorBars(1)), await signed(SEAT, SECOND, lost=())):
+        assert not await app.accepts(await proposed(app, bad))
+    for removal in (out, back):
+        assert await app.accepts(await proposed(app, removal))
+        await decide(app, removal)
         await decide(app)
-        assert [await app.holds(one, again=True) for one in (b"any", b"stuck")] == [False, left > 0]
+        registry.assert_awaited_with(removal.bars.organisations)
+        assert not await app.accepts(await proposed(app, out))
+
+
+async def test_a_proposer_cannot_leave_out_its_removal_for_long(app: ChainApplication) -> None:
+    removal = await signed(SEAT, SECOND, bars=ValidatorBars(1, (b"o" * 20,)))
+    assert await app.holds(msgspec.json.encode(removal), again=False)
+    for _ in range(application.REMOVAL_WAITS_BLOCKS):
+        assert await app.accepts(await proposed(app))
+        await decide(app)
+    assert not await app.accepts(await proposed(app))
+    assert await app.accepts(await proposed(app, removal))
+    await decide(app, removal)
+    assert await app.accepts(await proposed(app))
+
+
+def test_without_bars_a_genesis_and_a_removal_have_the_bytes_of_release_0_8_0() -> None:
+    assert GENESIS.to_bytes() == msgspec.msgpack.encode(
+        ["veil/genesis.1", "test", 5, 0, GENESIS.registry, [], [[A, B], [], 0, b""]]
+    )
+    released = {"type": "veil/validator-removal.1", "genesis": A, "lost": [B], "restart": None, "signatures": []}
+    assert msgspec.msgpack.encode(SignedRemoval(A, (B,), None)) == msgspec.msgpack.encode(released)

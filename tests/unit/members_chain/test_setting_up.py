@@ -1,6 +1,7 @@
 """Founding can be repeated, and only the pinned sources are built."""
 
 import json
+import os
 import shlex
 import sys
 from pathlib import Path
@@ -8,11 +9,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, DigestMismatch, WireInvalid
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.founding import make_genesis, prepare
 from veil.members_chain.programs import install
 from veil.members_chain.programs.comet_log import drop_old_files, drop_torn_record
+from veil.members_chain.programs.user import lay_out, programs_user
 from veil.members_chain.rules.genesis import Genesis
 
 REGISTRY = "0x" + "11" * 20
@@ -24,6 +27,7 @@ def test_a_directory_keeps_its_chain_and_its_peers(tmp_path: Path) -> None:
     for host in ("a.example", "2001:db8::1", "192.0.2.1:5"):
         assert prepare(tmp_path, genesis, host, [(host.encode(), host)]) == "http://127.0.0.1:4005"
     assert list(ChainFiles(tmp_path).read_peers().values()) == ["a.example:4003", "[2001:db8::1]:4003", "192.0.2.1:5"]
+    assert ChainFiles(tmp_path).read_address().host == "a.example"
     with pytest.raises(Conflict):
         make_genesis(tmp_path, "theirs", REGISTRY, [])
     with pytest.raises(Conflict):
@@ -32,6 +36,29 @@ def test_a_directory_keeps_its_chain_and_its_peers(tmp_path: Path) -> None:
         prepare(tmp_path, genesis, "a\nb")
     with pytest.raises(WireInvalid):
         Genesis.from_bytes(genesis.to_bytes()[:-1])
+
+
+def test_a_folder_of_release_0_8_0_keeps_what_was_signed_and_loses_the_copy_of_the_peer_key(tmp_path: Path) -> None:
+    files, user = ChainFiles(tmp_path), programs_user()
+    genesis = make_genesis(tmp_path, "ours", REGISTRY, [])
+    replace_file(files.root / files.last_signed(genesis).name, b"the last step")
+    replace_file(copy := files.consensus(genesis) / "config" / "node_key.json", b"the key")
+    for _ in range(2):
+        lay_out(files, user)
+    assert (files.last_signed(genesis).read_bytes(), files.last_signed(genesis).stat().st_uid) == (b"the last step", user.uid)
+    assert not copy.exists()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root has files that its programs lack")
+def test_a_link_in_the_programs_folder_leads_the_service_to_no_file_of_root(tmp_path: Path) -> None:
+    user, key, folder = programs_user(), tmp_path / "operator.key", tmp_path / "programs"
+    replace_file(key, b"secret")
+    folder.mkdir()
+    (folder / "link").symlink_to("../operator.key")
+    user.give_folder(folder)
+    with pytest.raises(PermissionError), user.acting_on(folder / "link") as path:
+        path.write_bytes(b"")
+    assert (key.read_bytes(), key.stat().st_uid) == (b"secret", 0)
 
 
 def test_the_newest_files_of_the_write_ahead_log_stay(tmp_path: Path) -> None:

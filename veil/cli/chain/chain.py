@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil import child
 from veil.cli.chain.account import account_options, open_account
 from veil.cli.chain.recover import recover
 from veil.cli.groups import CommandGroup
@@ -56,6 +57,7 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
     from veil.members_chain.service import ChainService
 
     ChainFiles(directory).read_genesis()
+    child.hide()
     service = ChainService(directory, open_account(directory, keystore, passphrase_file))
     handler = logging.StreamHandler()
     handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
@@ -91,23 +93,32 @@ def _document(found: "ChainStatus") -> dict[str, Any]:
         "peers": found.peers,
         "needed": found.needed,
         "validators": [
-            {"name": one.name, "key": one.key.hex(), "signs": one.signs, "own": one.is_own} for one in found.validators
+            {"name": one.name, "key": one.key.hex(), "signs": one.signs, "own": one.is_own, "connected": one.is_connected}
+            for one in found.validators
         ],
+        "removed": list(found.barred),
+        "signedTwice": list(found.signed_twice),
     }
 
 
 def _lines(found: "ChainStatus") -> list[str]:
+    from veil.members_chain.status import advice_on
+
     if found.is_stopped:
         verdict = "no blocks arrive: bring the silent validators back, or see `veil help chain recover`"
     elif found.catching_up:
         verdict = "this machine is catching up"
     else:
         verdict = f"{found.spare} more may fail" if found.spare > 0 else "the chain stops if one more fails"
-    rows = [(one.name + " (this machine)" * one.is_own, "yes" if one.signs else "no") for one in found.validators]
+    rows = []
+    for validator in found.validators:
+        signs = "yes" if validator.signs else "no" if validator.name in found.silent else "waits for the others"
+        rows.append((validator.name + " (this machine)" * validator.is_own, signs))
     return [
         f"block {found.height}, {found.age_s:.0f} s old; connected machines: {found.peers}",
         *columns(("VALIDATOR", "SIGNS"), rows),
         f"a block needs {found.needed} of {len(found.validators)}; {verdict}",
+        *advice_on(found),
     ]
 
 

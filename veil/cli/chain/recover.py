@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,9 +20,19 @@ if TYPE_CHECKING:
 @click.command(short_help="remove validators that are lost for good")
 @click.argument("file", type=PATH)
 @click.option("--without", "names", metavar="NAME", multiple=True, help="the organisation or witness whose validator is lost")
+@click.option(
+    "--with", "returning", metavar="NAME", multiple=True, help="a removed organisation or witness that may validate again"
+)
 @directory_option
 @account_options
-def recover(file: Path, names: tuple[str, ...], directory: Path, keystore: str | None, passphrase_file: Path | None) -> None:
+def recover(
+    file: Path,
+    names: tuple[str, ...],
+    returning: tuple[str, ...],
+    directory: Path,
+    keystore: str | None,
+    passphrase_file: Path | None,
+) -> None:
     """Remove validators that are lost for good, also if the chain has stopped.
 
     The command makes FILE or adds your organisation's signature to it. Pass it on until more than half of the organisations have
@@ -30,20 +41,22 @@ def recover(file: Path, names: tuple[str, ...], directory: Path, keystore: str |
     A restarted chain first repeats its old blocks, at most 1,000 a second, so that later members get them. Name every silent
     validator: one that lacks blocks cannot help with that.
 
-    A removed validator's organisation stays a member. If its machine returns, it validates again with a new key; after a
-    restart it needs the file first.
+    A removed validator's organisation stays a member. It validates again, with a new key, only after a majority has signed a new
+    file with --with. After a restart, a machine that returns first needs the file that removed it.
     """
     import msgspec
 
-    if not names and not file.exists():
+    if not (names or returning) and not file.exists():
         raise ConfigInvalid(f"{file} does not exist", hint="to make it, name the lost validator with --without")
     try:
-        click.echo(asyncio.run(_step(file, set(names), directory, lambda: open_account(directory, keystore, passphrase_file))))
+        signer = partial(open_account, directory, keystore, passphrase_file)
+        click.echo(asyncio.run(_step(file, (set(names), set(returning)), directory, signer)))
     except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ConfigInvalid(f"{file}: {error}", hint="name a new file, or one that this command has written") from error
 
 
-async def _step(file: Path, names: set[str], directory: Path, signer: Callable[[], "Signer"]) -> str:
+async def _step(file: Path, named: tuple[set[str], set[str]], directory: Path, signer: Callable[[], "Signer"]) -> str:
+    """``named`` has the names after --without, and those after --with."""
     import msgspec
 
     from veil.members_chain.recovery import ValidatorRecovery
@@ -53,13 +66,18 @@ async def _step(file: Path, names: set[str], directory: Path, signer: Callable[[
     try:
         removal = msgspec.json.decode(await asyncio.to_thread(file.read_bytes), type=SignedRemoval)
     except FileNotFoundError:
-        removal = await recovery.draft(names)
+        removal = await recovery.draft(*named)
     if await recovery.is_applied(removal):
+        await recovery.check_effect(*named)
         return "this machine has applied the file already"
-    lost, (signed, needed) = await recovery.names(removal), await recovery.tally(removal)
-    if (names or len(signed) < needed) and names != set(lost):
-        options = " ".join(f"--without {name}" for name in lost)
-        raise ConfigInvalid(f"{file} removes the validator of {', '.join(lost)}", hint=f"if you agree, say {options}")
+    (lost, returning), (signed, needed) = await recovery.names(removal), await recovery.tally(removal)
+    effects = [f"removes the validator of {name}" for name in sorted(lost)]
+    effects += [f"lets {name} validate again" for name in sorted(returning)]
+    if (any(named) or len(signed) < needed) and named != (lost, returning):
+        options = [f"--without {name}" for name in sorted(lost)] + [f"--with {name}" for name in sorted(returning)]
+        raise ConfigInvalid(f"{file} {' and '.join(effects)}", hint=f"if you agree, say {' '.join(options)}")
+    for warning in await recovery.warnings(removal):
+        click.echo(f"warning: {warning}", err=True)
     if len(signed) < needed:
         removal = await recovery.sign(removal, signer())
         replace_file(file, msgspec.json.format(msgspec.json.encode(removal)))
@@ -69,5 +87,5 @@ async def _step(file: Path, names: set[str], directory: Path, signer: Callable[[
         return f"{tally}: send {file} to another organisation, which runs the same command"
     await recovery.apply(removal)
     if removal.restart is None:
-        return f"{tally}: the next block removes the validator of {', '.join(lost)}"
+        return f"{tally}: the next block {' and '.join(effects)}"
     return f"{tally}: this machine restarts after block {removal.restart.number}; run the command with this file on all others"

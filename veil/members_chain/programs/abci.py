@@ -50,6 +50,9 @@ class AbciApplication(Protocol):
     async def finalise(self, height: int, transactions: Sequence[bytes]) -> tuple[list[tuple[bytes, int]], bytes]:
         """Applies a decided block. Returns the validators whose power changes, and the application's hash."""
 
+    async def signed_twice(self, validator: str, height: int) -> None:
+        """Notes CometBFT's proof that the validator with this id has signed two blocks at ``height``."""
+
 
 @asynccontextmanager
 async def serving(socket: Path, application: AbciApplication) -> AsyncIterator[None]:
@@ -89,6 +92,8 @@ async def _answer(application: AbciApplication, kind: int, request: dict[int, li
         case _Request.PROCESS_PROPOSAL:
             return _field(1, _ACCEPT if await application.accepts(request[1]) else _REJECT)
         case _Request.FINALIZE_BLOCK:
+            for misbehaviour in map(_fields, request[3]):
+                await application.signed_twice(_fields(misbehaviour[2][0])[1][0].hex(), misbehaviour[3][0])
             powers, digest = await application.finalise(request[5][0], request[1])
             updates = b"".join(_field(3, _field(1, _field(1, key)) + _field(2, power)) for key, power in powers)
             return _field(2, b"") * len(request[1]) + updates + _field(5, digest)

@@ -2,16 +2,19 @@
 
 import asyncio
 import logging
+import os
 import re
 import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
+from typing import BinaryIO
 
 from veil import child, subprocesses
 from veil.errors import ChainUnavailable
 from veil.members_chain.programs.install import program
+from veil.members_chain.programs.user import ProgramsUser
 
 log = logging.getLogger(__name__)
 
@@ -30,18 +33,24 @@ _ORDINARY = re.compile(
 
 
 @asynccontextmanager
-async def running(name: str, arguments: Sequence[str], folder: Path) -> AsyncIterator[asyncio.TaskGroup]:
-    """Runs the program in ``folder`` during the block. Its end interrupts the block with a group that has ChainUnavailable."""
-    process = await subprocesses.start(
-        program(name),
-        *arguments,
-        cwd=folder,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        start_new_session=True,
-        preexec_fn=partial(child.harden, shows_files=True),
-    )
+async def running(
+    name: str, arguments: Sequence[str], folder: Path, user: ProgramsUser, *, given: bytes = b""
+) -> AsyncIterator[asyncio.TaskGroup]:
+    """Runs the program in ``folder`` during the block. Its end interrupts the block with a group that has ChainUnavailable.
+
+    The program can read ``given`` once, from its standard input.
+    """
+    with _pipe_with(given) as pipe:
+        user.give(pipe.fileno())
+        process = await subprocesses.start(
+            *user.command(program(name), *arguments),
+            cwd=folder,
+            stdin=pipe,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            start_new_session=True,
+            preexec_fn=partial(child.harden, shows_files=True),
+        )
     try:
         async with asyncio.TaskGroup() as tasks:
             reading = tasks.create_task(_read(name, process))
@@ -52,6 +61,14 @@ async def running(name: str, arguments: Sequence[str], folder: Path) -> AsyncIte
             process.terminate()
         with suppress(TimeoutError):
             await asyncio.create_task(subprocesses.finish(process, deadline_s=STOP_DEADLINE_S))
+
+
+def _pipe_with(content: bytes) -> BinaryIO:
+    """Returns the reading end. ``content`` has to fit the pipe's 4,096 bytes."""
+    reading, writing = os.pipe()
+    with os.fdopen(writing, "wb") as file:
+        file.write(content)
+    return os.fdopen(reading, "rb")
 
 
 async def _read(name: str, process: asyncio.subprocess.Process) -> None:

@@ -16,6 +16,8 @@ ANSWER_DEADLINE_S = 60.0
 PROPOSE, PREVOTE, PRECOMMIT = 1, 2, 3
 """CometBFT numbers the steps in which a validator signs like this."""
 
+_FOR_THE_BLOCK = 2
+
 
 class VotingStep(NamedTuple):
     height: int
@@ -74,9 +76,15 @@ class CometClient:
         return [CometPeer(one["id"], one["listen_addr"], one["moniker"]) for one in found]
 
     async def signers(self, height: int) -> set[str]:
-        """Returns the ids of the validators whose votes are stored with a block."""
-        commit = (await self.call("commit", height=str(height)))["signed_header"]["commit"]
-        return {one["validator_address"].lower() for one in commit["signatures"] if one["signature"]}
+        """Returns the ids of the validators that voted for a block. Votes against it are stored with it too."""
+        votes = (await self._commit(height))["signatures"]
+        return {vote["validator_address"].lower() for vote in votes if vote["block_id_flag"] == _FOR_THE_BLOCK}
+
+    async def block_hash(self, height: int) -> bytes:
+        return bytes.fromhex((await self._commit(height))["block_id"]["hash"])
+
+    async def _commit(self, height: int) -> Any:
+        return (await self.call("commit", height=str(height)))["signed_header"]["commit"]
 
     async def voting(self) -> VotingState:
         found = await self.call("dump_consensus_state")

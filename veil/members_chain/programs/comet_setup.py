@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from veil.durable import make_folder, replace_file
+from veil.durable import replace_file
 from veil.identity import Identity
 from veil.members_chain.files import ChainFiles
+from veil.members_chain.programs.user import ProgramsUser, lay_out, open_passage
 from veil.members_chain.rules.blocks import IDLE_S, PROPOSAL_MAX_BYTES
 from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.rules.membership import POWER
@@ -40,21 +41,28 @@ def with_port(host: str, port: int) -> str:
     return f"[{host.strip('[]')}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, *, signs: bool) -> list[str]:
+def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: ProgramsUser, *, signs: bool) -> list[str]:
     """Returns the arguments that start CometBFT. Unless it ``signs``, it gets a key that is no validator's. Raises OSError."""
     home = files.consensus(genesis)
-    documents = {
-        "genesis.json": _genesis(genesis),
-        "node_key.json": _key(Identity.load(files.directory / "peer.key")),
-        "priv_validator_key.json": _key(files.validator() if signs else Identity.generate()),
-    }
-    for name, document in documents.items():
-        replace_file(home / "config" / name, json.dumps(document).encode())
     lines = [f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in _settings(files, genesis, pace).items()]
-    replace_file(home / "config" / "config.toml", "".join(lines).encode())
-    make_folder(home / "data")
-    files.comet_socket.unlink(missing_ok=True)
-    return ["start", "--home", str(home)]
+    documents = {
+        "config.toml": "".join(lines),
+        "genesis.json": json.dumps(_genesis(genesis)),
+        "priv_validator_key.json": json.dumps(_key(files.validator() if signs else Identity.generate())),
+    }
+    lay_out(files, user)
+    open_passage(home, home / "config")
+    for name, text in documents.items():
+        replace_file(home / "config" / name, text.encode())
+        user.give(home / "config" / name)
+    user.give_folder(home / "data")
+    (files.programs / files.comet_socket.name).unlink(missing_ok=True)
+    return ["start", "--home", files.for_programs(home)]
+
+
+def node_key(files: ChainFiles) -> bytes:
+    """Returns CometBFT's standard input: members know a machine by its peer key, of which the programs get no file."""
+    return json.dumps(_key(Identity.load(files.directory / "peer.key"))).encode()
 
 
 def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str, Any]:
@@ -62,13 +70,15 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str,
     return {
         "moniker": comet_id(files.validator().peer_id),
         "proxy_app": f"unix://{files.abci_socket.name}",
-        "priv_validator_state_file": str(files.last_signed(genesis)),
+        "priv_validator_state_file": files.for_programs(files.last_signed(genesis)),
+        "node_key_file": "/proc/self/fd/0",
         "log_level": "error",
         "filter_peers": True,
-        "rpc.laddr": f"unix://{files.comet_socket.name}",
-        "rpc.unsafe": True,  # for dial_peers; only the directory's owner reaches the socket
+        "rpc.laddr": f"unix://{files.programs.name}/{files.comet_socket.name}",
+        "rpc.unsafe": True,  # for dial_peers; only the service and its programs reach the socket
         "p2p.laddr": f"tcp://0.0.0.0:{address.port}",
         "p2p.external_address": with_port(address.host, address.port),
+        "p2p.addr_book_file": "data/addrbook.json",
         "p2p.addr_book_strict": False,
         "p2p.allow_duplicate_ip": True,
         "p2p.max_num_inbound_peers": 200,

@@ -13,7 +13,7 @@ from veil.chain.endpoints.rpc import RpcRefused
 from veil.errors import ChainUnavailable
 from veil.members_chain.files import short_path
 from veil.members_chain.rules.allowance import AccountState
-from veil.members_chain.rules.blocks import BURNT, GAS_LIMIT, EvmBlock, Grant
+from veil.members_chain.rules.blocks import BURNT, GAS_LIMIT, PRICE_LEAST_WEI, EvmBlock, Grant
 
 ANSWER_DEADLINE_S = 120.0
 ANSWER_MAX_BYTES = 1 << 30
@@ -81,8 +81,12 @@ class GethClient:
         return AccountState(int(wei, 16) // 10**9, int(nonce, 16))
 
     async def has_work(self) -> bool:
-        """True if a transaction is ready for a block."""
-        return int((await self.call("txpool_status"))["pending"], 16) > 0
+        """True if a transaction is ready for a block, and pays enough for one."""
+        for by_nonce in (await self.call("txpool_inspect"))["pending"].values():
+            *_, price_wei, _unit = by_nonce[min(by_nonce, key=int)].split()
+            if int(price_wei) >= PRICE_LEAST_WEI:
+                return True
+        return False
 
     async def build(self, parent: EvmBlock, time_s: int, grants: Sequence[Grant]) -> EvmBlock:
         """Returns a new block with the transactions of geth's pool."""

@@ -3,20 +3,18 @@
 import json
 import shutil
 import subprocess
+from contextlib import suppress
 from typing import Any
 
 from veil import subprocesses
-from veil.durable import replace_file
+from veil.durable import make_folder, replace_file
 from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.programs.install import program
-from veil.members_chain.rules.blocks import GAS_LIMIT, TIP_WEI
+from veil.members_chain.rules.blocks import BASE_FEE_LEAST_WEI, GAS_LIMIT, TIP_WEI
 from veil.members_chain.rules.genesis import Genesis
 
 INIT_DEADLINE_S = 120.0
-
-BASE_FEE_LEAST_WEI = 7
-"""EIP-1559 rounds a smaller step down to nothing."""
 
 _FORKS = "homestead eip150 eip155 eip158 byzantium constantinople petersburg istanbul berlin london"
 
@@ -40,7 +38,9 @@ async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     first, done = files.geth / "genesis.json", files.geth / "config.toml"
     if done.exists():
         return
-    shutil.rmtree(files.geth, ignore_errors=True)
+    with suppress(FileNotFoundError):
+        shutil.rmtree(files.geth.resolve())
+    make_folder(files.geth.resolve())
     replace_file(first, json.dumps(_first_block(genesis)).encode())
     process = await subprocesses.start(program("geth"), f"--datadir={files.geth}", "init", str(first), stderr=subprocess.PIPE)
     _, said = await subprocesses.finish(process, deadline_s=INIT_DEADLINE_S)
@@ -50,10 +50,11 @@ async def initialise(files: ChainFiles, genesis: Genesis) -> None:
 
 
 def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
+    folder, socket = files.for_programs(files.geth), files.for_programs(files.programs / files.geth_socket.name)
     return [
-        *(f"--datadir={files.geth}", f"--networkid={genesis.chain_id}", "--syncmode=full", "--verbosity=1"),
-        *("--nodiscover", "--maxpeers=0", "--nat=none", f"--config={files.geth / 'config.toml'}"),
-        *(f"--ipcpath=/proc/self/cwd/{files.geth_socket.name}", "--authrpc.addr=127.0.0.1", "--authrpc.port=0"),
+        *(f"--datadir={folder}", f"--networkid={genesis.chain_id}", "--syncmode=full", "--verbosity=1"),
+        *("--nodiscover", "--maxpeers=0", "--nat=none", f"--config={folder}/config.toml"),
+        *(f"--ipcpath={socket}", "--authrpc.addr=127.0.0.1", "--authrpc.port=0"),
         # Without a write buffer, a crash loses the state of 128 blocks at most.
         *("--cache=64", "--cache.gc=0", "--history.state=1024", "--datadir.minfreedisk=0"),
         # What the registry answers must not depend on a machine's speed.

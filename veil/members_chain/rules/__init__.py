@@ -1,1 +1,1 @@
-"""Defines what makes a block valid. All members must apply the same rules: a change here needs a new genesis tag."""
+"""Defines what makes a block valid. All members apply the same rules: a new one needs a form that older ones refuse."""

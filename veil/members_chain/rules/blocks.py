@@ -14,6 +14,11 @@ GAS_LIMIT = 30_000_000
 TIP_WEI = 10**9
 """The least that a unit of gas costs. An allowance in gwei is therefore one in gas, and bounds what a member can store."""
 
+BASE_FEE_LEAST_WEI = 7
+"""Empty blocks bring the base fee down to this: EIP-1559 rounds a smaller step down to nothing."""
+
+PRICE_LEAST_WEI = TIP_WEI + BASE_FEE_LEAST_WEI
+
 BURNT = bytes(20)
 """Tips go to this account, which has no key: a proposer could otherwise fill its own blocks for nothing."""
 
@@ -81,6 +86,11 @@ def objection(block: EvmBlock, parent: EvmBlock, now_s: float) -> str:
     if any(_tip_wei(one, block.base_fee_wei) < TIP_WEI for one in block.transactions):
         return "a transaction pays too little"
     return ""
+
+
+def pays_enough(transaction: bytes) -> bool:
+    """True if a block may include it, now or once the base fee has fallen. geth's pool also keeps others, for ever."""
+    return _tip_wei(transaction, BASE_FEE_LEAST_WEI) >= TIP_WEI
 
 
 def _tip_wei(transaction: bytes, base_fee_wei: int) -> int:

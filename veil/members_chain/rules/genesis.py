@@ -21,8 +21,18 @@ class ConsensusStart(msgspec.Struct, frozen=True, array_like=True):
     block_hash: bytes = b""
 
 
+class ValidatorBars(msgspec.Struct, frozen=True, array_like=True):
+    """Lists the ids of the organisations and witnesses that validate with no key.
+
+    ``number`` counts the majority's decisions about this list, so that none of them can be used twice.
+    """
+
+    number: Whole = 0
+    organisations: tuple[Bytes20, ...] = ()
+
+
 class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"):
-    """Describes one chain. A recovery replaces ``start``, and so changes the digest but not the chain's id."""
+    """Describes one chain. A recovery replaces ``start`` and ``bars``, and so changes the digest but not the chain's id."""
 
     name: str
     chain_id: Whole
@@ -30,9 +40,12 @@ class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"
     registry: Annotated[str, msgspec.Meta(pattern="^0x[0-9a-fA-F]{40}$")]
     funded_gwei: tuple[tuple[Bytes20, Whole], ...]
     start: ConsensusStart
+    bars: ValidatorBars = ValidatorBars()
 
     def to_bytes(self) -> bytes:
-        return msgspec.msgpack.encode(self)
+        """Leaves out bars that were never set, so that every release computes the same digest."""
+        fields = [self.__struct_config__.tag, *msgspec.structs.astuple(self)]
+        return msgspec.msgpack.encode(fields if self.bars.number else fields[:-1])
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Genesis":

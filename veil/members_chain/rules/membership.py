@@ -4,6 +4,8 @@ from collections.abc import Iterable
 
 import msgspec
 
+from veil.members_chain.rules.genesis import ValidatorBars
+
 POWER = 10
 """Each validator's voting power. With 1, CometBFT would round one of four up to a third, and skip its fast catching up."""
 
@@ -18,16 +20,21 @@ class ChainMembership(msgspec.Struct, frozen=True):
     removed: tuple[bytes, ...] = ()
     peers: tuple[bytes, ...] = ()
     accounts: tuple[bytes, ...] = ()
+    bars: ValidatorBars = ValidatorBars()
 
-    def following(self, registry: "ChainMembership", lost: Iterable[bytes] = ()) -> "ChainMembership":
+    def following(self, registry: "ChainMembership", lost: Iterable[bytes], bars: ValidatorBars) -> "ChainMembership":
         """Returns the next membership. While the registry names no usable validator, the present ones stay."""
         removed = {*self.removed, *lost}
         validators = set(registry.validators) - removed or set(self.validators) - removed or set(self.validators)
-        return ChainMembership(*(tuple(sorted(set(each))) for each in (validators, removed, registry.peers, registry.accounts)))
+        return ChainMembership(_sorted(validators), _sorted(removed), _sorted(registry.peers), _sorted(registry.accounts), bars)
 
     def powers_since(self, before: "ChainMembership") -> list[tuple[bytes, int]]:
         """Returns the validators that came or went, each with its new power."""
         return [(key, POWER if key in self.validators else 0) for key in sorted({*self.validators} ^ {*before.validators})]
+
+
+def _sorted(keys: Iterable[bytes]) -> tuple[bytes, ...]:
+    return tuple(sorted(set(keys)))
 
 
 def quorum(validators: int) -> int:

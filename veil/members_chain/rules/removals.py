@@ -1,4 +1,4 @@
-"""Defines the statement by which more than half of the organisations remove validators that are lost."""
+"""Defines the statement by which more than half of the organisations remove validators, or let them return."""
 
 import hashlib
 from collections.abc import Sequence
@@ -9,7 +9,8 @@ import msgspec
 from eth_keys.exceptions import BadSignature
 from eth_utils.exceptions import ValidationError
 
-from veil.members_chain.rules.genesis import Bytes32, ConsensusStart
+from veil.members_chain.rules.genesis import Bytes32, ConsensusStart, ValidatorBars
+from veil.members_chain.rules.membership import ChainMembership
 
 SIGNATURES_MAX = 256
 
@@ -27,14 +28,17 @@ class SignedRemoval(msgspec.Struct, frozen=True, tag="veil/validator-removal.1")
     """Removes the validators ``lost``. A chain that runs puts it into a block, and a stopped one begins again at ``restart``."""
 
     genesis: Bytes32
-    lost: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1)]
+    lost: tuple[Bytes32, ...]
     restart: ConsensusStart | None
     signatures: Annotated[tuple[_Signature, ...], msgspec.Meta(max_length=SIGNATURES_MAX)] = ()
+    bars: ValidatorBars | msgspec.UnsetType = msgspec.UNSET
+    """Replaces the chain's bars. Release 0.8.0 accepts only a removal without them, which lets a new key validate."""
 
     @property
     def message(self) -> dict[str, Any]:
         """Returns what an account signs (EIP-712)."""
-        statement = hashlib.sha256(msgspec.msgpack.encode((self.genesis, self.lost, self.restart))).digest()
+        fields = (self.genesis, self.lost, self.restart)
+        statement = hashlib.sha256(msgspec.msgpack.encode((*fields, self.bars) if self.bars else fields)).digest()
         return {
             "types": {
                 "EIP712Domain": [{"name": "name", "type": "string"}],
@@ -44,6 +48,12 @@ class SignedRemoval(msgspec.Struct, frozen=True, tag="veil/validator-removal.1")
             "domain": {"name": "Veil members' chain"},
             "message": {"statement": "0x" + statement.hex()},
         }
+
+    def follows(self, membership: ChainMembership) -> bool:
+        """True if it can be the next change. New bars can, whatever keys their organisations have taken meanwhile."""
+        if self.bars:
+            return self.bars.number == membership.bars.number + 1
+        return set() < {*self.lost} < {*membership.validators}
 
     def signed_by(self, parties: Sequence[ChainParty]) -> list[str]:
         """Returns the names of the organisations that have signed."""

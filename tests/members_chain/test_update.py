@@ -1,0 +1,58 @@
+"""A chain that release 0.8.0 began goes on while its machines are updated one by one."""
+
+import asyncio
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from bench.chain.member_machines import MemberMachine, level, member_machines
+from tests.upgrade.released import check_out
+from veil.members_chain.programs.user import runs_as_root
+from veil.wire.policy import NEW_CLUSTER, write_policy
+
+
+async def update(machine: MemberMachine) -> None:
+    assert runs_as_root(machine.files)
+    head = await machine.geth.block()
+    await machine.stop()
+    machine.source = None
+    machine.log.unlink()
+    machine.start()
+    await machine.until(lambda _: "ready to sign" in machine.log.read_text())
+    assert int(machine.log.read_text().partition("at block ")[2].partition(",")[0]) >= head.number, "it has kept its blocks"
+    assert not runs_as_root(machine.files)
+
+
+@pytest.mark.timeout(360)
+async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chain) -> None:
+    async with member_machines(tmp_path) as cluster:
+        alpha, beta, gamma = machines = [await cluster.add(name) for name in ("alpha", "beta", "gamma")]
+        alpha.source = beta.source = gamma.source = check_out("0.8.0", tmp_path)
+        await cluster.found(*machines, policy=replace(NEW_CLUSTER, least_version=(0, 8, 0)))
+        await cluster.admit(beta, alpha)
+        await cluster.admit(gamma, alpha, beta)
+        await alpha.until(lambda status: len(status.validators) == 3)
+
+        await update(alpha)
+        await alpha.make_namespace()
+        removal = ("recover", tmp_path / "key.json", "--without", "gamma")
+        assert "--least-version 0.9.0" in await veil_chain(alpha, *removal, exit_code=1)
+        await alpha.until(lambda status: status.age_s > 5)  # 0.8.0 removes no validator that has voted for the next block
+        gamma.kill()
+        await beta.until(lambda status: status.is_stopped)
+        released = [sys.executable, "-m", "veil", "chain", *removal, "--dir", beta.directory]
+        await asyncio.to_thread(subprocess.run, released, cwd=beta.source, check=True)
+        assert "removes only keys" in await veil_chain(alpha, *removal)
+        await asyncio.to_thread(subprocess.run, released, cwd=beta.source, check=True)
+        await alpha.write("side-by-side")
+        await level(alpha, beta)
+
+        await update(beta)
+        for machine in (alpha, beta):
+            await machine.council.vote(machine.council.registry_call("setClusterPolicy", write_policy(NEW_CLUSTER)))
+        for machine in (beta, alpha):
+            await veil_chain(machine, "recover", tmp_path / "member.json", "--without", "gamma")
+        await beta.until(lambda status: status.barred == ("gamma",))
