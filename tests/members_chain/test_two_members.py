@@ -1,12 +1,33 @@
 """A second machine gets no block until it is admitted, validates, outlives a crash of both, and is cut off once expelled."""
 
 import json
+import os
+import subprocess
+import time
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
-from bench.chain.member_machines import level, member_machines
-from veil.chain.organisations.requests import JoinKind
+from bench.chain.member_machines import MemberMachine, level, member_machines
+from tests.members_chain.misbehaviour import sign_twice, transaction
+from tests.unit.founding.lines import CHARTER, LINE
+from veil.chain.organisations.requests import JoinKind, sign_request
+from veil.chain.transactions.signer import LocalSigner
+from veil.cli.founding.invite import _with_checkpoint
+from veil.cli.founding.machine import NewMachine
+from veil.errors import Untrusted
+from veil.founding.answers import OperatorAnswers
+from veil.founding.approval import approve_heard, cluster_at, requests_of
+from veil.founding.services import DetachedServices
+from veil.founding.words import six_words
+from veil.identity import Identity
+from veil.members_chain.checkpoint import has_reached
+from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.programs.geth import to_hex
+from veil.members_chain.programs.user import programs_user
+from veil.members_chain.rules.blocks import TIP_WEI
 
 
 @pytest.mark.short
@@ -24,7 +45,18 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
         shown = json.loads(await veil_chain(alpha, "status", "-o", "json"))
         assert [(one["name"], one["signs"]) for one in shown["validators"]] == [("alpha", True), ("witness", True)]
         assert "needs 2 of 2; the chain stops if one more fails" in await veil_chain(witness, "status")
-        assert "has signed" in await veil_chain(alpha, "recover", tmp_path / "file", "--without", "witness", exit_code=1)
+        _check_the_programs_user(alpha)
+
+        stuck = await transaction(witness, price_wei=TIP_WEI)
+        await witness.geth.call("eth_sendRawTransaction", to_hex(stuck))
+        assert not await witness.geth.has_work()
+        assert not await CometClient(alpha.files.comet_socket).broadcast(stuck)
+        await sign_twice(witness, alpha)
+        await alpha.write("with-the-proof")
+        assert (await alpha.geth.call("txpool_contentFrom", witness.signer.address))["pending"] == {}
+        await _check_the_words(alpha, witness)
+        await alpha.until(lambda status: status.signed_twice)
+        assert "`veil organisation expel witness`" in await veil_chain(alpha, "status")
 
         for machine in (alpha, witness):
             machine.kill()
@@ -39,3 +71,53 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
         await alpha.write("alone")
         assert (await witness.geth.block()).number < (await alpha.geth.block()).number
         await alpha.stop()
+
+
+def _check_the_programs_user(machine: MemberMachine) -> None:
+    user, (service, *programs) = programs_user(), machine.processes()
+    assert [set(program.uids()) for program in programs] == [{user.uid}] * 2
+    assert user.uid != 0
+    assert not list(machine.files.root.rglob("node_key.json"))
+    if os.geteuid() != 0:
+        return
+
+    def may(script: str) -> bool:
+        return not subprocess.run(user.command("sh", "-c", script), cwd=machine.files.root, capture_output=True).returncode
+
+    assert may("cat data/geth/config.toml")
+    for script in ("cat ../operator.key", "cat ../peer.key", f"ls /proc/{service.pid}/root/", "touch genesis", "touch new"):
+        assert not may(script), script
+    for program in programs:
+        assert "CapPrm:\t0000000000000000" in Path(f"/proc/{program.pid}/status").read_text()
+
+
+async def _check_the_words(inviter: MemberMachine, other: MemberMachine) -> None:
+    """Only words for the true block get a vote, and `veil join` goes on only with a chain that has the line's block."""
+    answers, chain = OperatorAnswers(CHARTER, inviter.name, inviter.host, 100, ""), inviter.chain
+    cluster = await cluster_at(inviter.directory, answers, chain)
+    line = replace(LINE, kind=JoinKind.NODE, chain_id=chain.chain_id, registry=chain.registry, genesis=cluster.genesis)
+    before = (await inviter.geth.block()).number
+    await inviter.council.invite(line.name, line.kind, line.ticket.address, int(time.time()) + 3600)
+    line = await _with_checkpoint(line, cluster)
+    assert line.checkpoint.height > before
+    keys = {"ticket": line.ticket, "identity": Identity.generate(), "account": LocalSigner.generate()}
+    await inviter.council.relay(request := await sign_request(line.terms, host="192.0.2.1", **keys))
+    forged = replace(line.checkpoint, block_hash=bytes(32))
+
+    async def approve(checkpoint) -> str:
+        words = six_words(CHARTER, cluster.genesis, chain.deploy_block, request.digest(line.terms), checkpoint)
+        return (await approve_heard(cluster, await requests_of(inviter.council, line.name), " ".join(words)))["state"]
+
+    async def join(checkpoint) -> None:
+        joiner = NewMachine(other.directory, replace(answers, line=replace(line, checkpoint=checkpoint)), no_systemd=True)
+        with patch.object(DetachedServices, "start"):
+            await joiner.start_chain()
+
+    for checkpoint, reason in ((forged, "not the words"), (None, "names no block")):
+        with pytest.raises(Untrusted, match=reason):
+            await approve(checkpoint)
+    assert await approve(line.checkpoint) == "Admitted"
+    await join(line.checkpoint)
+    with pytest.raises(Untrusted, match="another chain"):
+        await join(forged)
+    assert not await has_reached(other.directory, replace(line.checkpoint, height=10**6))

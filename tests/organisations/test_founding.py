@@ -1,6 +1,7 @@
 """Organisations found a cluster by the manual's page alone, with production keys (`make test-founding`)."""
 
 import asyncio
+import json
 
 import pytest
 
@@ -11,6 +12,8 @@ pytestmark = pytest.mark.timeout(3600)
 
 DEFAULTS = "\n\n\n"
 """Accepts three founders, the standard sizes and the whole machine."""
+
+SPEC = "kubectl --kubeconfig $VEIL_DIR/kubeconfig get namespaces.veil.dev city -o 'jsonpath={.spec}'"
 
 
 def test_three_found_a_cluster_add_a_witness_and_a_fourth_and_expel_one(founders: Founders) -> None:
@@ -47,11 +50,20 @@ async def _found(founders: Founders) -> str:
 
 async def _lose_a_machine(founders: Founders) -> None:
     a, _, c, *_ = founders.organisations.operators
+    members = json.loads((await c.types("veil status -o json")).out)["organisations"]
+    namespace = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": "city"}}
+    trusted = namespace | {"spec": {"organisations": [member["id"] for member in members]}}
+    limited = await c.types(f"echo '{json.dumps(trusted)}' | veil apply -f -; {SPEC}")
+    assert limited.code == 0, limited.err
     kill_services(c)
+    (c.machine.node_directory / "kubeconfig").unlink()  # as after a restore
     await founders.status(a, lambda status: status["chain"]["stopped"], "the chain has stopped without the third")
     typed = await a.types("veil exec workload/hello -- wget -qO- http://hello:8080/")
     assert typed.out == "hello\n", typed.err
     await founders.types(c, "3. Join", LINE="").ends()
+    kept = await c.types(SPEC)
+    assert "organisations" in kept.out, kept.err
+    assert limited.out.endswith(kept.out)
 
 
 async def _change_members(founders: Founders) -> None:
@@ -63,12 +75,14 @@ async def _change_members(founders: Founders) -> None:
     fourth = founders.types(d, "3. Join", "\n", LINE=await founders.invites(a, "port"))
     await founders.admit(fourth, "port", a, b)
     await fourth.ends()
+    containers = len(a.machine.shims())
     for one in (a, b, d):
         await founders.types(one, "Expel", NAME="city").ends()
     kill_services(c)
     status = await founders.status(d, lambda status: (status["keys"] or {}).get("epoch", 0) > 1, "the keys have followed")
     assert [one["name"] for one in status["organisations"]] == ["clinic", "lab", "port"]
     assert [one["name"] for one in status["chain"]["validators"]] == ["clinic", "lab", "notary", "port"]
+    assert 3 * len(a.machine.shims()) == 2 * containers > 0, "of three workloads, the expelled one's has ended"
     await founders.types(d, "5. Use it").ends()
 
 

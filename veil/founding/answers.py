@@ -5,7 +5,7 @@ from pathlib import Path
 
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid
-from veil.founding.invitation import Charter, InvitationLine
+from veil.founding.invitation import Charter, CheckpointLine, InvitationLine
 from veil.wire.codec import Message, decode, encode
 
 FILE = "founding"
@@ -20,7 +20,7 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
     share_percent: int
     rpc: str
     """The endpoints of an outside chain; empty for the members' own."""
-    line: InvitationLine | None = None
+    line: InvitationLine | CheckpointLine | None = None
     variables: tuple[tuple[str, str], ...] = ()
     """The settings that the command had in its environment. A new shell lacks them."""
     organisation: str = ""

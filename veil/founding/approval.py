@@ -1,6 +1,7 @@
 """Approves a joiner whose six words a member has heard, for `veil approve` and the console."""
 
 import asyncio
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -9,8 +10,11 @@ from veil.chain.organisations.council import Council, Invitation, council_of
 from veil.errors import ConfigInvalid, NotFound, Untrusted
 from veil.founding.answers import OperatorAnswers
 from veil.founding.words import parse_words, six_words
+from veil.members_chain.checkpoint import Checkpoint, checkpoint_at
 from veil.members_chain.files import ChainFiles
-from veil.types import Obj, rfc3339
+from veil.types import Address, Obj, rfc3339
+from veil.wire.compatibility import CHECKPOINTS
+from veil.wire.policy import least_version_in
 
 GAINS = {
     "organisation": "a vote, can run other members' workloads, and may get a share of the keys",
@@ -26,13 +30,20 @@ class OwnCluster(NamedTuple):
     chain: RegistryChain
     council: Council
     genesis: bytes
+    directory: Path
+
+    async def checkpoint(self, ticket: Address) -> Checkpoint | None:
+        """Returns the block that opened an invitation, as this machine has it. None where the words cover no block."""
+        if not self.genesis or not CHECKPOINTS.is_in(least_version_in(await self.chain.get_policy())):
+            return None
+        return await checkpoint_at(self.directory, await self.council.invited_at(ticket))
 
 
 async def cluster_at(directory: Path, answers: OperatorAnswers, chain: RegistryChain) -> OwnCluster:
     """Raises ConfigInvalid, ChainUnavailable."""
     if (council := await council_of(chain)) is None:
         raise ConfigInvalid("an administrator runs this registry", hint="admit nodes with `veil node approve`")
-    return OwnCluster(answers, chain, council, b"" if answers.rpc else ChainFiles(directory).read_genesis().digest)
+    return OwnCluster(answers, chain, council, b"" if answers.rpc else ChainFiles(directory).read_genesis().digest, directory)
 
 
 def invitation_fields(one: Invitation) -> Obj:
@@ -60,10 +71,17 @@ async def requests_of(council: Council, name: str) -> list[Invitation]:
 
 async def approve_heard(cluster: OwnCluster, asking: list[Invitation], words: str) -> Obj:
     """Votes for the request that has these words, and returns its fields after that. Raises InvalidInput, Untrusted."""
-    (answers, chain, council, genesis), heard, name = cluster, parse_words(words), asking[0].name
-    for one in asking:
-        if await asyncio.to_thread(six_words, answers.charter, genesis, chain.deploy_block, one.digest) == heard:
-            return invitation_fields(await council.approve(one.ticket, one.digest))
+    heard, name = parse_words(words), asking[0].name
+    words_for = partial(six_words, cluster.answers.charter, cluster.genesis, cluster.chain.deploy_block)
+    for invitation in asking:
+        checkpoint = await cluster.checkpoint(invitation.ticket)
+        if await asyncio.to_thread(words_for, invitation.digest, checkpoint) == heard:
+            return invitation_fields(await cluster.council.approve(invitation.ticket, invitation.digest))
+        if checkpoint and await asyncio.to_thread(words_for, invitation.digest, None) == heard:
+            raise Untrusted(
+                f"the line of {name} names no block of the chain, so nothing was approved",
+                hint=f"its inviter runs `veil invite {name} --revoke`, and invites again with Veil {CHECKPOINTS.version}",
+            )
     raise Untrusted(
         f"these are not the words of the request of {name}, so nothing was approved",
         hint=f"if you typed right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",

@@ -16,8 +16,9 @@ from veil.chain.organisations.requests import JoinKind, JoinTerms
 from veil.chain.transactions.signer import LocalSigner
 from veil.durable import replace_file
 from veil.errors import InvalidInput, WireInvalid
+from veil.members_chain.checkpoint import Checkpoint
 from veil.types import Address, Secret
-from veil.wire.codec import Message, decode, encode, sha256
+from veil.wire.codec import Message, decode_one_of, encode, sha256
 from veil.wire.names import LABEL
 from veil.wire.scalars import Bytes32, UInt
 
@@ -75,6 +76,16 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
         return PREFIX + base64.b32encode(data + sha256(data)[:CHECK_BYTES]).decode().rstrip("=").lower()
 
 
+class CheckpointLine(InvitationLine, frozen=True, kw_only=True, tag="veil/invitation.2"):
+    """Also names the block of the members' chain in which the invitation was opened."""
+
+    checkpoint: Checkpoint
+
+
+def checkpoint_in(line: InvitationLine | None) -> Checkpoint | None:
+    return line.checkpoint if isinstance(line, CheckpointLine) else None
+
+
 def parse_line(text: str) -> InvitationLine:
     """Reads a line, also one that a mail program has broken or quoted. Raises InvalidInput."""
     digits, data = re.sub(r"[\W_]", "", text.lower()).partition(PREFIX)[2], b""
@@ -85,7 +96,7 @@ def parse_line(text: str) -> InvitationLine:
         hint = f"copy it from {PREFIX} to its end, and put it in quotes if it has several lines"
         raise InvalidInput("the invitation is incomplete or changed", hint=hint)
     try:
-        return decode(body, InvitationLine)
+        return decode_one_of(body, InvitationLine, CheckpointLine)
     except WireInvalid as error:
         raise InvalidInput("this release cannot read the invitation", hint="install the inviter's release of Veil") from error
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from veil.errors import InvalidInput
 from veil.founding.invitation import Charter
+from veil.members_chain.checkpoint import Checkpoint
 from veil.wire.codec import encode
 
 WORDS = 6
@@ -18,11 +19,12 @@ _LIST = "eth_account/hdaccount/wordlist/english.txt"
 """The 2,048 words of BIP 39."""
 
 
-def six_words(charter: Charter, genesis: bytes, block: int, request: bytes) -> list[str]:
+def six_words(charter: Charter, genesis: bytes, block: int, request: bytes, checkpoint: Checkpoint | None = None) -> list[str]:
     """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys."""
-    number = int.from_bytes(
-        hashlib.scrypt(request + genesis + block.to_bytes(8), salt=encode(charter), n=2**14, r=8, p=1, dklen=16)
-    )
+    covered = request + genesis + block.to_bytes(8)
+    if checkpoint:
+        covered += checkpoint.height.to_bytes(8) + checkpoint.block_hash
+    number = int.from_bytes(hashlib.scrypt(covered, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))
     known = _known()
     return [known[number // len(known) ** place % len(known)] for place in range(WORDS)]
 

@@ -4,12 +4,14 @@ import textwrap
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from tests.unit.founding.lines import CHARTER, LINE
 from veil.errors import InvalidInput
-from veil.founding.invitation import KEPT_S, keep_line, kept_lines, parse_line
+from veil.founding.answers import OperatorAnswers, read_answers, write_answers
+from veil.founding.invitation import KEPT_S, CheckpointLine, keep_line, kept_lines, parse_line
 from veil.founding.words import parse_words, six_words
+from veil.members_chain.checkpoint import Checkpoint
 
 
 @pytest.mark.parametrize("joint", ["", "\r\n", "\n> ", "=\n", "\u00ad", "\u200b "])
@@ -51,3 +53,14 @@ def test_words_are_read_as_people_type_them() -> None:
     for typed, said in (("zoo able", "2 words"), ("zoo able acid act add aje", "'aje' is none")):
         with pytest.raises(InvalidInput, match=said):
             parse_words(typed)
+
+
+def test_a_joiner_keeps_a_line_with_and_without_its_checkpoint(tmp_path: Path) -> None:
+    for line in (LINE, CheckpointLine(**asdict(LINE), checkpoint=Checkpoint(9, b"h" * 32))):
+        write_answers(tmp_path, OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", parse_line(line.text)))
+        assert read_answers(tmp_path).line == line
+
+
+def test_the_words_change_with_the_checkpoint() -> None:
+    checkpoints = (None, Checkpoint(1, b"a" * 32), Checkpoint(2, b"a" * 32), Checkpoint(1, b"b" * 32))
+    assert len({tuple(six_words(CHARTER, b"g", 7, b"r", checkpoint)) for checkpoint in checkpoints}) == 4

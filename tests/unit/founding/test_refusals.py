@@ -65,3 +65,16 @@ def test_a_begun_machine_keeps_its_invitation_and_its_answers(tmp_path: Path, ca
     }.items():
         assert run([*line.split(), "--dir", str(tmp_path)]) == 1
         assert said in capsys.readouterr().err
+
+
+def test_a_repeated_command_refuses_a_limit_that_the_node_would_not_get(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_answers(tmp_path, OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", LINE, organisation="lab"))
+    (tmp_path / "node.env").write_text("VEIL_NODE_NAME=lab\n")
+    monkeypatch.setenv("VEIL_NODE_NAME", "lab")
+    monkeypatch.setenv("VEIL_ALLOWED_OWNERS", LINE.registry)
+    assert run(["join", "--no-systemd", "--dir", str(tmp_path)]) == 1
+    refusal = capsys.readouterr().err
+    assert "VEIL_ALLOWED_OWNERS differs" in refusal
+    assert "VEIL_NODE_NAME" not in refusal

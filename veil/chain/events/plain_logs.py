@@ -17,14 +17,14 @@ from veil.types import Address
 
 
 class PlainLogs:
-    """Reads the logs of ``contract``, or only those whose first topic is ``topic``. It remembers the size that was granted.
+    """Reads the logs of ``contract``, or only those whose first topics are ``topics``. It remembers the size that was granted.
 
     Raises ChainUnavailable, and HeadMismatch for a malformed log.
     """
 
-    def __init__(self, endpoints: Endpoints, contract: Address, topic: bytes = b"") -> None:
+    def __init__(self, endpoints: Endpoints, contract: Address, *topics: bytes) -> None:
         self._endpoints = endpoints
-        self._filter = {"address": contract} | ({"topics": ["0x" + topic.hex()]} if topic else {})
+        self._filter = {"address": contract} | ({"topics": ["0x" + topic.hex() for topic in topics]} if topics else {})
         self._blocks = RANGE_MAX_BLOCKS
 
     async def newest_block(self) -> int:

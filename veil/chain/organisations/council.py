@@ -30,6 +30,7 @@ ADMISSION_GAS = 1_200_000
 """How much gas the admission of a joiner needs at most."""
 
 _GAS_PER_BYTE = 50
+_INVITATION_CHANGED = bytes(keccak(b"InvitationChanged(address,address,uint8)"))
 _VOTED = bytes(keccak(b"Voted(bytes32,address,address,bytes)"))
 
 
@@ -116,6 +117,14 @@ class Council:
             approvals=await self._ids(approvals),
             needed=needed,
         )
+
+    async def invited_at(self, ticket: Address) -> int:
+        """Returns the number of the block that opened an invitation. Raises NotFound."""
+        reader = PlainLogs(self._chain.endpoints, self.address, _INVITATION_CHANGED, abi_encode(["address"], [ticket]))
+        async for log in reader.backwards(self._chain.deploy_block, await reader.newest_block()):
+            if tuple(InvitationStatus)[int.from_bytes(log.data)] is InvitationStatus.OPEN:
+                return log.block
+        raise NotFound(f"no block has opened the invitation {ticket}", hint="run the command again")
 
     async def invite(self, name: str, kind: JoinKind, ticket: Address, expiry_s: int) -> None:
         """Opens an invitation until ``expiry_s`` (Unix time). The name of a further node only labels its invitation."""

@@ -17,6 +17,7 @@ from veil.errors import ConfigInvalid, Conflict, NotFound
 from veil.types import rfc3339
 
 if TYPE_CHECKING:
+    from veil.founding.approval import OwnCluster
     from veil.founding.invitation import InvitationLine
 
 
@@ -74,7 +75,8 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
     from veil.wire.codec import sha256
 
     name_word(name)
-    async with own_cluster(directory) as (answers, chain, council, genesis):
+    async with own_cluster(directory) as cluster:
+        answers, chain, council, genesis, _ = cluster
         if kind == JoinKind.WITNESS and not genesis:
             raise ConfigInvalid("this cluster uses an outside chain, which needs no witness", hint="leave out --witness")
         with BlockingClient(unix_config(directory / "api.sock")) as client:  # the node has to run: it takes the request
@@ -87,7 +89,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
                     hint = f"run `veil approve {name}`; if that is not their machine, `veil invite {name} --revoke`"
                     raise Conflict(f"the invitation of {name} has been used, from {request.host}", hint=hint)
                 click.echo(f"{name} is invited already. For another line or expiry: veil invite {name} --revoke", err=True)
-                return line
+                return await _with_checkpoint(line, cluster)
         deals = kind == JoinKind.ORGANISATION and sum(not row.witness for row in await council.organisations()) < DEALERS_WANTED
         line = InvitationLine(
             charter=answers.charter,
@@ -105,13 +107,27 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
         )
         keep_line(directory, line)
         await council.invite(name, line.kind, line.ticket.address, expiry_s)
-        return line
+        return await _with_checkpoint(line, cluster)
+
+
+async def _with_checkpoint(line: "InvitationLine", cluster: "OwnCluster") -> "InvitationLine":
+    from msgspec.structs import asdict
+
+    from veil.founding.invitation import CheckpointLine
+    from veil.wire.compatibility import CHECKPOINTS
+
+    if checkpoint := await cluster.checkpoint(line.ticket.address):
+        return CheckpointLine(**asdict(line), checkpoint=checkpoint)
+    if line.genesis:
+        vote = f"veil policy set --least-version {CHECKPOINTS.version}"
+        click.echo(f"warning: the six words cover no recent block until the members have voted with `{vote}`", err=True)
+    return line
 
 
 async def _revoke(directory: Path, name: str) -> None:
     from veil.cli.founding.council import own_cluster
 
-    async with own_cluster(directory) as (_, chain, council, _):
+    async with own_cluster(directory) as (_, chain, council, *_):
         own = await council.voter_of(chain.operator)
         tickets = [one.ticket for one in await council.invitations() if (one.name, one.inviter) == (name, own)]
         if not tickets:

@@ -114,6 +114,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
 
 async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
     from veil.chain.organisations.requests import sign_request
+    from veil.founding.invitation import checkpoint_in
     from veil.founding.reception import ask_inviter
     from veil.founding.words import six_words
 
@@ -128,9 +129,8 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
             note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
             note(f"members: {', '.join(progress.organisations)}")
             note("call them, and read out the six words for their `veil approve`")
-            note(
-                f"words: {' '.join(six_words(line.charter, line.genesis, line.block, request.digest(line.terms)))}", style="bold"
-            )
+            words = six_words(line.charter, line.genesis, line.block, request.digest(line.terms), checkpoint_in(line))
+            note(f"words: {' '.join(words)}", style="bold")
         return "" if progress.is_admitted else f"{progress.approvals} of {progress.needed} approvals"
 
     await machine.until("the members have approved", lack, "call the inviter", at_once=True)

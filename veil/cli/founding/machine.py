@@ -18,31 +18,36 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.governance.deploy import NOWHERE
 from veil.chain.organisations.requests import JoinKind
+from veil.chain.records import organisation_role
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import Level
 from veil.cli.founding.report import own_node, unmet
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
+from veil.cli.registry import administration
 from veil.cli.registry.values import ether
 from veil.client import kubeconfig
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, NODES
-from veil.config import ENV_FILE, load_settings, settings_by_variable
+from veil.config import ENV_FILE, load_settings, read_env_file, settings_by_variable
 from veil.dev.steps import Steps
 from veil.durable import replace_file
-from veil.errors import ConfigInvalid, DeadlineExceeded, Unavailable
+from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
 from veil.fhe.evaluation import installed
 from veil.founding import reception
 from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
+from veil.founding.invitation import CheckpointLine
 from veil.founding.processors import check_processor
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
 from veil.identity import Identity, peer_id_text
 from veil.members_chain import files
+from veil.members_chain.checkpoint import has_reached
 from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
 from veil.members_chain.status import chain_status
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Address
+from veil.wire.objects import namespace_id
 
 POLL_S = 1.0
 NOTE_S = 10.0
@@ -55,6 +60,8 @@ DISK_MIN_GIB = 5
 MEMORY_MIN_GIB = 3
 NODE_GAS = 5_000_000
 """On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
+
+_NOT_FROM_ENVIRONMENT = {"VEIL_DIR", "VEIL_CHAIN_RPC", "VEIL_CONTRACT_ADDRESS", "VEIL_CONTRACT_BLOCK"}
 
 
 class NewMachine:
@@ -95,7 +102,7 @@ class NewMachine:
 
     def _recall_environment(self) -> None:
         """Gives this run the settings of the earlier ones, until `node.env` has them."""
-        names = {FOLDERS, *(() if self.answers.organisation else settings_by_variable())}
+        names = {FOLDERS, *(() if (self.directory / ENV_FILE).exists() else settings_by_variable())}
         given = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
         os.environ.update(given)
         self.answers = structs.replace(self.answers, variables=tuple(sorted(given.items())))
@@ -108,6 +115,7 @@ class NewMachine:
         nearest = next(path for path in (self.directory, *self.directory.parents) if path.exists())
         if not os.access(nearest, os.W_OK):
             yield f"you may not write in {nearest}: run this as root"
+        yield from self._ignored_settings()
         if self.answers.organisation:
             return
         if shutil.disk_usage(nearest).free < DISK_MIN_GIB << 30:
@@ -128,6 +136,14 @@ class NewMachine:
             installed.check_python(sys.version_info[:2])
             if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:
                 yield f"this machine has less than {MEMORY_MIN_GIB} GiB of memory, which making the keys needs"
+
+    def _ignored_settings(self) -> Iterator[str]:
+        """Names the settings in the environment that the node would not get: `node.env` is written once."""
+        if (path := self.directory / ENV_FILE).exists():
+            stored = read_env_file(path)
+            for name in sorted(settings_by_variable().keys() & os.environ.keys() - _NOT_FROM_ENVIRONMENT):
+                if os.environ[name] != stored.get(name, ""):
+                    yield f"{name} differs from {path}, which this command leaves as it is: set it there, or unset it"
 
     def _ports(self) -> Iterator[int]:
         if self.kind is not JoinKind.WITNESS:
@@ -150,7 +166,8 @@ class NewMachine:
     def become_member(self, organisation: str, rpc: str, registry: Address, block: int) -> None:
         """Writes the node's settings and its consent to keys. The answers come last: they say that the rest is there."""
         if self.kind is not JoinKind.WITNESS:
-            replace_file(self.directory / ENV_FILE, init.settings_text(self._settings(rpc, registry, block)).encode())
+            if not (path := self.directory / ENV_FILE).exists():
+                replace_file(path, init.settings_text(self._settings(rpc, registry, block)).encode())
             ConsentFiles(self.directory).follow_members(self.answers.charter.plan, self.answers.charter.founders)
         self.answers = structs.replace(self.answers, organisation=organisation)
         write_answers(self.directory, self.answers)
@@ -158,7 +175,7 @@ class NewMachine:
     async def start_chain(self) -> None:
         async def lack() -> str:
             status = await chain_status(self.directory)
-            if status.catching_up or status.is_stopped:
+            if not await self._has_invited_block() or status.catching_up or status.is_stopped:
                 return f"at block {status.height}, connected to {status.peers} members on port {files.PORT}"
             await ask_chain(files.ChainFiles(self.directory).read_address().rpc_url, "eth_chainId")
             return ""
@@ -167,6 +184,13 @@ class NewMachine:
         if (self.directory / "kubeconfig").exists():  # its containers must not wait for other members' validators
             await self._services.start("node")
         await self.until("the members' chain runs here", lack, self._services.log_hint("chain"))
+
+    async def _has_invited_block(self) -> bool:
+        """True if the chain here is the one that the six words stand for. A later recovery names a block of its own."""
+        line, genesis = self.answers.line, files.ChainFiles(self.directory).read_genesis()
+        if isinstance(line, CheckpointLine) and line.genesis == genesis.digest:
+            return await has_reached(self.directory, line.checkpoint)
+        return True
 
     async def await_ether(self, account: Address, gas: int) -> None:
         """Waits until an account on an outside chain can pay for ``gas``, or has sent something."""
@@ -186,18 +210,37 @@ class NewMachine:
             await self.await_ether(self.account.address, NODE_GAS)
         await self._services.start("node")
         await self.await_conditions("the node runs", "ChainSynced", "Registered", "Funded", "RuntimeReady")
-        if not (path := self.directory / "kubeconfig").exists():
-            with self.steps.step(f"namespace {self.answers.organisation}, and a kubeconfig for it"):
-                if self.kind is JoinKind.ORGANISATION:
-                    self._make_namespace()
-                config = replace(kubeconfig.load(self.directory / "api" / "kubeconfig"), namespace=self.answers.organisation)
-                replace_file(path, kubeconfig.dump({self.answers.charter.cluster: config}, self.answers.charter.cluster).encode())
+        if not (self.directory / "kubeconfig").exists():
+            await self.make_kubeconfig()
 
-    def _make_namespace(self) -> None:
-        name, peer = self.answers.organisation, peer_id_text(self.identity.peer_id)
-        wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}, "spec": {"homePeers": [peer]}}
-        with self._client() as client:
-            client.apply(CORE_NAMESPACES, wanted, manager="veil")
+    async def make_kubeconfig(self) -> None:
+        """Makes the organisation's namespace if that is missing, and a kubeconfig for it."""
+        name, cluster = self.answers.organisation, self.answers.charter.cluster
+        with self.steps.step(f"namespace {name}, and a kubeconfig for it"):
+            is_own = self.kind is not JoinKind.ORGANISATION or await self._complete_namespace()
+            config = kubeconfig.load(self.directory / "api" / "kubeconfig")
+            config = replace(config, namespace=name) if is_own else config
+            replace_file(self.directory / "kubeconfig", kubeconfig.dump({cluster: config}, cluster).encode())
+            if not is_own:
+                hint = "make one with another name. Run the command again to go on without it"
+                raise Conflict(f"the namespace {name} does not belong to your organisation", hint=hint)
+
+    async def _complete_namespace(self) -> bool:
+        """True if the namespace is the organisation's. The registry is asked, because a restored node shows it only later."""
+        name, peer = self.answers.organisation, self.identity.peer_id
+        async with administration.registry(self.directory, None) as chain:
+            owner, role = await chain.read("ownerOf", namespace_id(name))
+            if owner == NOWHERE:
+                wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+                with self._client() as client:
+                    client.apply(CORE_NAMESPACES, wanted | {"spec": {"homePeers": [peer_id_text(peer)]}}, manager="veil")
+                return True
+            organisation = await chain.organisation_of(chain.operator)
+            if role != organisation_role(organisation):
+                return await chain.organisation_of(owner) == organisation
+            if not any(await chain.home_peers_digest(namespace_id(name))):  # the node was stopped between its two transactions
+                await chain.set_home_peers(namespace_id(name), [peer])
+            return True
 
     async def await_conditions(self, what: str, *kinds: str) -> None:
         async def lack() -> str:
