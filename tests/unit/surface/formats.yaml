@@ -33,7 +33,8 @@ files:
   - { name: unproven.jsonl, since: "6a52439" }
   # the operator's answers, as the message veil/founding.1 (veil/founding/answers.py)
   - { name: founding, since: "0.8.0" }
-  # one line for each ticket: "veil1", then veil/invitation.1 and four bytes of its digest in base 32
+  # one line for each ticket: "veil1", then veil/invitation.1 and four bytes of its digest in base 32. The joiner's line, also
+  # in its answers, is veil/invitation.2 if it names a block
   - { name: invitations/, since: "0.8.0" }
   # JSON with the tag secret-reserve/1: the amounts that the node withholds
   - { name: reserve.json, since: "0.8.0" }

@@ -103,7 +103,7 @@ def _fixed_records() -> Iterator[None]:
 
 
 def _chain_status() -> ChainStatus:
-    validator = ValidatorStatus(key=SEAT.peer, name="clinic", signs=True, is_own=True)
+    validator = ValidatorStatus(key=SEAT.peer, name="clinic", signs=True, is_own=True, is_connected=True)
     return ChainStatus(height=7, age_s=1.0, catching_up=False, peers=1, validators=(validator,))
 
 
