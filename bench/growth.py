@@ -33,7 +33,7 @@ from typing import Any
 from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import PERIOD_S, SERVICES
-from veil.placement.renewal_batches import PADDED
+from veil.wire.peers.status import STATUS
 
 Meter = Callable[[], float]
 """Returns how much work was done so far."""
@@ -120,7 +120,7 @@ async def _load(cluster: MadeUpCluster, periods: int, meter: Meter, *, changing:
     cluster.switch, cluster.answered_bytes = switch, 0
     await asyncio.gather(blocks(), others())
     switch("")
-    parts = {"names": spent[SERVICES], "renewals": spent[PADDED], "loops": spent[""]}
+    parts = {"names": spent[SERVICES], "renewals": spent[STATUS], "loops": spent[""]}
     per_second = {name: value / seconds for name, value in {"all": sum(parts.values()), **parts}.items()}
     return per_second | {"names_mb_s": cluster.answered_bytes / seconds / 1e6}
 

@@ -1,7 +1,7 @@
 """Runs one real node in a made-up cluster, in virtual time: all its parts and loops, its stores on disk, and no other process.
 
 The node is the first home node of the namespace ``shop``. The rows of the chain are written straight into its projection. The
-other nodes are their keys alone: each sends signed renewals and asks for names as often as a real one does.
+other nodes are their keys alone: each sends status records and asks for names as often as a real one does.
 """
 
 import asyncio
@@ -32,7 +32,6 @@ from veil.objects.copies import KEPT_PROTOCOL
 from veil.objects.sealing import EpochKeys
 from veil.placement.effects import HOLDINGS, PROBE
 from veil.placement.log.leaves import make_bound
-from veil.placement.renewal_batches import PADDED
 from veil.placement.rules.ranking import shard_of
 from veil.services.state import ServedInstance
 from veil.services.supervisor import CarrierSupervisor
@@ -45,11 +44,10 @@ from veil.wire.needs import ContainerResources
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
 from veil.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
+from veil.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.renewals import Renewals
 from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
-from veil.wire.sealed import make_part, new_content_key, pad_to_class
-from veil.wire.signed import Signed, sign
+from veil.wire.sealed import make_part, new_content_key, pad_to_class, unpad
 
 T = TypeVar("T")
 Change = Callable[[Writer], None]
@@ -131,8 +129,8 @@ class _Other:
     """Holds what a made-up node sends, sealed as the mesh delivers it."""
 
     identity: Identity
-    renewals: dict[Leaf, Signed] = field(default_factory=dict)
-    letter: bytes = b""
+    renewals: dict[Leaf, StatusRecord] = field(default_factory=dict)
+    acknowledged: set[int] = field(default_factory=set)
     question: bytes = b""
 
 
@@ -149,7 +147,7 @@ class MadeUpCluster:
         self._mesh, self._own = mesh, parts.base.identity
         others = (Identity(Secret(sha256(b"node %d" % number))) for number in range(1, nodes))
         self._others = {one.peer_id: _Other(one) for one in others}
-        self._block = 0
+        self._block, self._numbers = 0, itertools.count(1)
         self._sequences = [0] * SHARDS
 
     # the chain
@@ -243,8 +241,8 @@ class MadeUpCluster:
     def report(self, bound: Bound, *, ready: bool = True) -> None:
         """Has a replica's node say this of it from its next renewal on."""
         other, status = self._others[PeerId(bound.leaf.peer)], InstanceStatus(phase="Running", ready=ready)
-        other.renewals[bound.leaf] = sign(other.identity, CLUSTER, Renew(bound=bound, status=status))
-        other.letter = b""
+        renew = Renew(bound=bound, status=status)
+        other.renewals[bound.leaf] = StatusRecord(number=next(self._numbers), report=renew, details=StatusDetails())
 
     async def play(self, *, asking: bool = True) -> None:
         """Has each other node renew and ask for names once, one after the other within PERIOD_S."""
@@ -252,9 +250,7 @@ class MadeUpCluster:
             await asyncio.sleep(PERIOD_S / len(self._others))
             self.switch(OTHERS)
             if other.renewals:
-                letter = Renewals(renewals=tuple(other.renewals.values()))
-                other.letter = other.letter or self._sealed(peer, PADDED, pad_to_class(encode(letter)))
-                await self._deliver(peer, PADDED, other.letter)
+                await self._renew(peer, other)
             if other.renewals and asking:
                 other.question = other.question or self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE)))
                 answer = await self._deliver(peer, SERVICES, other.question)
@@ -262,6 +258,13 @@ class MadeUpCluster:
                 if (sent := decode(answer, ServicesPatch).patch) is not None:
                     other.question = self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE, known=sent.digest)))
             self.switch("")
+
+    async def _renew(self, peer: PeerId, other: _Other) -> None:
+        records = list(other.renewals.values())
+        entries = tuple(record.number if record.number in other.acknowledged else record for record in records)
+        letter = self._sealed(peer, STATUS, pad_to_class(encode(StatusBatch(entries=entries))))
+        acks = decode(unpad(await self._deliver(peer, STATUS, letter)), StatusAcks).acks
+        other.acknowledged = {record.number for record, ack in zip(records, acks, strict=True) if ack.is_kept}
 
     def _sealed(self, sender: PeerId, protocol: str, payload: bytes) -> bytes:
         return seal_request(self._own.peer_id, sender, protocol, bytes(16), payload)

@@ -25,8 +25,8 @@ from veil.store.journal import Journal
 from veil.store.terms import TERM_S
 from veil.types import SHARDS, Address, Figures, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.codec import encode, sha256
-from veil.wire.placement.holdings import HoldingsAnswer
-from veil.wire.placement.rounds import InstanceStatus, RenewReply
+from veil.wire.peers.status import HeldRecords, StatusAck
+from veil.wire.placement.rounds import InstanceStatus
 
 T = TypeVar("T")
 
@@ -205,7 +205,7 @@ class Cluster:
         renewals = []
         for effect in effects:
             match effect:
-                case asks.AskRenewal():
+                case asks.SendStatus():
                     renewals.append(effect)
                 case asks.Send():
                     receiver = self.nodes[effect.peer]
@@ -273,9 +273,9 @@ class Cluster:
             answer = self._timed(holder, holder.core.holdings.told, asker.peer, asked.question.shards)
             self._travel(self._hear_holdings, asker, holder, answer)
 
-    def _hear_holdings(self, coordinator: Node, holder: Node, answer: HoldingsAnswer) -> None:
+    def _hear_holdings(self, coordinator: Node, holder: Node, answer: HeldRecords) -> None:
         self._hear(coordinator, coordinator.core.on_holdings, holder.peer, answer)
-        if holder.is_alive and answer.renewals:
+        if holder.is_alive and answer.records:
             set_renewed(coordinator, holder, (binding.key for binding in holder.core.holdings.bindings()), FOR_EVER)
 
     # renewals
@@ -284,30 +284,28 @@ class Cluster:
         """True if a coordinator's reply can change what the node does with the replica."""
         return self.replicas.running.get(key) != node.peer or key in self.replicas.ending or key in node.core.renewals.moving
 
-    def _renew(self, holder: Node, renewals: list[asks.AskRenewal]) -> None:
+    def _renew(self, holder: Node, renewals: list[asks.SendStatus]) -> None:
         """Sends each acting coordinator one letter, with the renewals that are new or need an answer."""
-        letters: dict[Node, list[asks.AskRenewal]] = {}
+        letters: dict[Node, list[asks.SendStatus]] = {}
         for one in renewals:
             receiver = self.nodes[one.peer]
             if not receiver.is_alive or shard_of(one.key.object_id) not in receiver.acting:
-                holder.core.renewals.end_heard(one.key, one.peer)
-            elif holder.said.get(one.key) is not one.message or self._needs_answer(holder, one.key):
-                holder.said[one.key] = one.message
+                holder.core.renewals.end_heard(one.key, one.peer, one.record.number)
+            elif holder.said.get(one.key) != one.record.number or self._needs_answer(holder, one.key):
+                holder.said[one.key] = one.record.number
                 letters.setdefault(receiver, []).append(one)
         for receiver, letter in letters.items():
             self._travel(self._read_letter, receiver, holder, letter)
 
-    def _read_letter(self, coordinator: Node, holder: Node, letter: list[asks.AskRenewal]) -> None:
-        replies: list[RenewReply] = []
+    def _read_letter(self, coordinator: Node, holder: Node, letter: list[asks.SendStatus]) -> None:
+        replies: list[StatusAck] = []
 
         def read() -> asks.Effects:
-            replies[:], effects = coordinator.core.receive_renewals(holder.peer, [one.message for one in letter])
+            replies[:], effects = coordinator.core.receive_status(holder.peer, [one.record for one in letter])
             return effects
 
         self._hear(coordinator, read)
         if holder.is_alive and coordinator.acting:
             set_renewed(coordinator, holder, (one.key for one in letter), FOR_EVER)
         for one, reply in zip(letter, replies, strict=False):
-            self.timeline.after(
-                costs.TRAVEL_S[1], self._hear, holder, holder.core.on_renew_reply, one.key, coordinator.peer, reply
-            )
+            self.timeline.after(costs.TRAVEL_S[1], self._hear, holder, holder.core.on_ack, one, reply)

@@ -16,7 +16,6 @@ from veil.placement.ports import CapacityPort, ClusterView, PlacementJournal
 from veil.placement.settings import LAN
 from veil.types import Address, Clock, Figures, PeerId, ReplicaKey, Shard
 from veil.wire.nodes import CircuitInfo, KeyEpoch
-from veil.wire.signed import Signed
 
 SETTINGS = replace(LAN, cover_tick_s=0.0)
 COMMITTEE, THRESHOLD = 5, 3
@@ -38,7 +37,7 @@ class Node:
     changes_read: int = -1
     acting: list[Shard] = field(default_factory=list)
     """The shards that it coordinates."""
-    said: dict[ReplicaKey, Signed] = field(default_factory=dict)
+    said: dict[ReplicaKey, int] = field(default_factory=dict)
     """The last renewal of each replica that a coordinator has got."""
     fetching: set[bytes] = field(default_factory=set)
     cpu_s: dict[str, dict[int, float]] = field(default_factory=lambda: defaultdict(lambda: defaultdict(float)))

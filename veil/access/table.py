@@ -110,6 +110,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "renewals/2": TAKEN,
     "round/1": TAKEN,
     "round/2": TAKEN,
+    "status/1": TAKEN,
     # within an organisation
     "roles/1": (Content.ROLES,),
     # about a namespace

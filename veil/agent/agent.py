@@ -44,6 +44,7 @@ from veil.loops import kept_up
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Random, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
+from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import InstanceStatus
 from veil.work_queue import WorkQueue
 
@@ -230,6 +231,10 @@ class Agent:
     def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
         """Returns how each container of an Instance fares, for callers who may read its logs; none if that is unknown."""
         return self._assignments.containers.get(key, ())
+
+    def details(self, key: ReplicaKey) -> StatusDetails:
+        """Returns the part of an Instance's status that only its home nodes get."""
+        return self._assignments.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""

@@ -12,7 +12,8 @@ from veil.errors import NotFound
 from veil.rollout.names import instance_name
 from veil.types import ReplicaKey
 from veil.wire.peers.containers import ContainerReport
-from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.peers.status import StatusDetails
+from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 
 class Assignments:
@@ -60,6 +61,10 @@ class Assignments:
         """True if the Instance is to run and has not ended for good."""
         status = self.statuses.get(key)
         return key in self._desired and (status is None or status.phase not in ("Succeeded", "Failed"))
+
+    def details(self, key: ReplicaKey) -> StatusDetails:
+        """Returns the part of an Instance's status that only its home nodes get."""
+        return StatusDetails(message=self._in_full.get(key, "")[:REASON_MAX_CHARS], containers=self.containers.get(key, ()))
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run."""

@@ -9,6 +9,7 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, ObjectId, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
+from veil.wire.peers.status import StatusDetails
 
 
 class SessionSource(Protocol):
@@ -60,6 +61,10 @@ class InstanceRunner(Protocol):
 
     def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
         """Returns how each container of an Instance fares, for callers who may read its logs; none if that is unknown."""
+        ...
+
+    def details(self, key: ReplicaKey) -> StatusDetails:
+        """Returns the part of an Instance's status that only its home nodes get."""
         ...
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:

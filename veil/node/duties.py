@@ -176,6 +176,7 @@ class Duties:
             placement.give_up()
         if caught_up:
             placement.end_outlived()
+            placement.end_unlisted()
         bindings = placement.bindings()
         desired = desired_instances(
             bindings,

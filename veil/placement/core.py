@@ -20,14 +20,15 @@ from veil.placement.coordinator.coordinator import Coordinator
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.waiting.room import RoomNews
-from veil.placement.effects import PENDING, Effects, ReplicaGone, Show
+from veil.placement.effects import Effects, ReplicaGone, SendStatus, Show
 from veil.placement.local import Local
-from veil.placement.log.leaves import key_of
+from veil.placement.log.leaves import leaf_of
 from veil.placement.messages import COVER_ROUND, open_any, open_passed
 from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
 from veil.placement.probes import PeerProbes
-from veil.placement.reasons import STOPPED
-from veil.placement.rules.ranking import shard_of
+from veil.placement.status.acknowledged import AcknowledgedRecords
+from veil.placement.status.waiting import WaitingRecords
+from veil.placement.status_reader import StatusReader
 from veil.placement.trials import TrialAnswers
 from veil.placement.winner.candidate import Candidate
 from veil.placement.winner.holdings import Holdings
@@ -36,17 +37,13 @@ from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
-from veil.wire.placement import admission, groups, holders, marks, rounds, silence, takeovers, waiting
+from veil.wire.peers.status import HeldRecords, StatusAck, StatusEntry, StatusRecord
+from veil.wire.placement import admission, endorsements, groups, holders, marks, rounds, silence, takeovers, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
 from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
-
-
-def _has_ended(status: InstanceStatus) -> bool:
-    """True if the replica takes no room on its node."""
-    return status.reason == STOPPED or status.phase in ("Succeeded", "Failed")
 
 
 class Core:
@@ -84,6 +81,9 @@ class Core:
         self.leases = LeaseTable(local)
         self.countersigner = Countersigner(local, journal.signed, self.leases)
         self.coordinator = Coordinator(local, self.leases, self.countersigner, self.trials)
+        self.statuses = StatusReader(self.coordinator, self.room, self.trials, reports)
+        self.acknowledged = AcknowledgedRecords(local)
+        self._waiting = WaitingRecords(local, self._waiting_reason)
         self._disk_full = ""
         """Says what the disk said when it last took no write."""
 
@@ -164,8 +164,10 @@ class Core:
         return self._dispatch_of_places(sender, message, signed)
 
     def _dispatch_of_places(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
-        """Handles what is said of places that are held for a group, or kept for a successor."""
+        """Handles what is said of places that are endorsed, held for a group, or kept for a successor."""
         match message:
+            case endorsements.EndorsedLeaves():
+                return self.holdings.on_endorsed(sender, message)
             case takeovers.Takeover():
                 return self.candidate.on_takeover(sender, signed)
             case takeovers.OfferedPlaces():
@@ -231,61 +233,65 @@ class Core:
             case rounds.Release() | marks.SealedRelease() | rounds.Withheld():
                 return self._dispatch(signer, message, signed)
 
+    # statuses and holdings
+
+    def receive_status(self, sender: PeerId, entries: Iterable[StatusEntry]) -> tuple[list[StatusAck], Effects]:
+        """Answers a batch, with one look at what follows from any news."""
+        news = self.statuses.renewals_heard - self.leases.repeats
+        acks = [self.statuses.read(sender, entry) for entry in entries]
+        has_news = self.statuses.renewals_heard - self.leases.repeats > news
+        return acks, self._shown(self.coordinator.tick()) if has_news else []
+
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
-        """Answers several Renew messages, with one look at what follows from any news. Raises SignatureInvalid, WireInvalid."""
-        repeats = self.leases.repeats
-        replies = [self._renewed(sender, self.leases.opened(sender, signed)) for signed in renewals]
-        return replies, [] if self.leases.repeats - repeats == len(replies) else self._shown(self.coordinator.tick())
+        """Answers the signed renewals of a node before 0.9.0. Raises SignatureInvalid, WireInvalid."""
+        acks, effects = self.receive_status(sender, self._as_records(sender, renewals))
+        return [ack.reply for ack in acks if ack.reply is not None], effects
 
     def receive_renewal(self, sender: PeerId, payload: bytes) -> tuple[RenewReply, Effects]:
-        """Answers one Renew, as nodes of earlier versions send it. Raises SignatureInvalid or WireInvalid."""
+        """Answers a single one of them."""
         (reply,), effects = self.receive_renewals(sender, [decode(payload, Signed)])
         return reply, effects
 
-    def _renewed(self, sender: PeerId, renew: Renew) -> RenewReply:
-        key = key_of(renew.bound.leaf)
-        before = self.leases.get(key)
-        reply = self.coordinator.on_renew(sender, renew)
-        acting = self.coordinator.shards.is_acting(shard_of(key.object_id))
-        took_room = not _has_ended(before.status) if before is not None else renew.status.reason == STOPPED
-        if acting and took_room and _has_ended(renew.status):
-            self.room.replica_ended()
-        lease = self.leases.get(key)
-        if self.leases.is_retired(key) and acting:
-            log.debug("a retired replica is still held")  # another coordinator may want it again
-        elif lease is not None and lease.peer == sender and lease.bound.leaf == renew.bound.leaf:
-            self._reports.report(*key, self.leases.shown(renew), lease.bound)
-        elif lease is None and renew.status.reason == STOPPED and self._may_be_gone(key):
-            self._reports.gone(*key)
-        return reply
+    def _as_records(self, sender: PeerId, renewals: Iterable[Signed]) -> list[StatusRecord]:
+        return [StatusRecord(number=0, report=self.leases.opened(sender, signed)) for signed in renewals]
 
-    def _may_be_gone(self, key: ReplicaKey) -> bool:
-        """A home node hears of an end from the winner; the coordinator decides by what is wanted."""
-        return key not in self.coordinator.backlog
+    def on_ack(self, sent: SendStatus, ack: StatusAck) -> Effects:
+        """Takes a receiver's answer. One that has lost the record, as by a restart, gets it again at once."""
+        if ack.is_kept:
+            self.acknowledged.add(sent)
+        elif self.acknowledged.remove(sent) and ack.reply is None:
+            return [sent]
+        binding, report = self.holdings.get(sent.key), sent.record.report
+        if ack.reply is None or not isinstance(report, Renew):
+            return []
+        self.renewals.end_heard(sent.key, sent.peer, sent.record.number)
+        is_current = binding is not None and leaf_of(binding.leaf) == report.bound.leaf
+        return self._shown(self.holdings.on_renew_reply(sent.key, sent.peer, ack.reply)) if is_current else []
 
-    def on_holdings(self, sender: PeerId, answer: HoldingsAnswer) -> Effects:
+    def on_holding(self, sender: PeerId, holding: holders.Holding) -> tuple[holders.HoldingHeard, Effects]:
+        """Answers a holder's announcement to the committee."""
+        return self.holders.on_holding(sender, holding), self.holders.endorse()
+
+    def on_holdings(self, sender: PeerId, answer: HoldingsAnswer | HeldRecords) -> Effects:
         """Takes all that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
-        for signed in answer.renewals:
-            self._renewed(sender, self.leases.opened(sender, signed))
+        for record in answer.records if isinstance(answer, HeldRecords) else self._as_records(sender, answer.renewals):
+            self.statuses.read(sender, record)
         shards, listening = self.coordinator.shards, self.coordinator.shards.listening
         shards.heard_all_of(sender, answer.shards)
         has_ended = shards.listening != listening  # a tick looks at every replica, so not each node's answer gets one
         return self._shown(self.coordinator.tick()) if has_ended else []
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
-        """Takes a coordinator's word on a replica that waits. Raises SignatureInvalid or WireInvalid."""
+        """Takes the word of a coordinator before 0.9.0 on a replica that waits. Raises SignatureInvalid or WireInvalid."""
         pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
-        key = key_of(pending)
-        waits = self.leases.get(key) is None and not self.trials.has(key.object_id, key.generation)
-        if waits and self.local.ranking.is_coordinator_of(sender, key.object_id):
-            self._reports.report(*key, pending.status, None)
+        self.statuses.read(sender, StatusRecord(number=0, report=pending))
 
     # time, the chain, and finished effects
 
     @property
     def waits_for_chain(self) -> bool:
         """True if a message was ahead of this node's view: an opening, a request for a key, or the proof of a binding."""
-        return self.candidate.waits_for_chain or self.keys.waits_for_chain or self.holdings.waits_for_chain
+        return any(role.waits_for_chain for role in (self.candidate, self.keys, self.holdings, self.holders))
 
     def look_again(self, *, view_changed: bool = False, faults: list[Exception] | None = None) -> Effects:
         """Advances all roles after time has passed, or the view has moved.
@@ -293,12 +299,16 @@ class Core:
         With ``faults``, what a role raises is added there and the others go on: one bad round must not cost a node its leases.
         """
         self.local.term_age_s()
+        self.local.recent_committees()
         steps: list[Callable[[], Effects]] = [
             *(role.tick for role in (self.probes, self.holders, self.room, self.own_pads, self.held_pads, self.trials)),
+            lambda: self.holders.endorse(judge_again=view_changed),
+            lambda: self._review_holders(view_changed),
             self.member.look_again,
             *(role.tick for role in (self.admissions, self.relays, self.keys, self.offers, self.candidate)),
             lambda: self._look_at_holdings(view_changed),
             self.coordinator.view_changed if view_changed else self.coordinator.tick,
+            self._waiting.tick,
         ]
         effects: Effects = []
         for step in steps:
@@ -309,6 +319,10 @@ class Core:
                     raise
                 faults.append(fault)
         return self._shown(effects)
+
+    def _review_holders(self, view_changed: bool) -> Effects:
+        self.statuses.review(view_changed=view_changed)
+        return []
 
     def _look_at_holdings(self, view_changed: bool) -> Effects:
         """A full disk holds up what is to run here, and nothing that this node does for others. The next turn tries again."""
@@ -357,9 +371,6 @@ class Core:
         """Notes when this node's turn begins (Unix time), or when the turn ends that made the append ``refused`` fail."""
         return self._shown(self.coordinator.on_turn(shard, at_s, refused))
 
-    def on_renew_reply(self, key: ReplicaKey, peer: PeerId, reply: RenewReply) -> Effects:
-        return self._shown(self.holdings.on_renew_reply(key, peer, reply))
-
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Takes what the agent says of a replica."""
         self.renewals.status_changed(key, status)
@@ -378,6 +389,9 @@ class Core:
         self.candidate.keep_off(key.object_id)
         return self._shown(self.holdings.evict(key, at_once=at_once))
 
+    def _waiting_reason(self, key: ReplicaKey) -> str:
+        return "" if self.trials.has(key.object_id, key.generation) else self.coordinator.waiting_reason(key)
+
     def _shown(self, effects: Effects) -> Effects:
         """Reports here what is to be shown, and passes it on to the home nodes."""
         out: Effects = []
@@ -385,15 +399,10 @@ class Core:
             if isinstance(effect, Show) and self.trials.has(effect.key.object_id, effect.key.generation):
                 continue
             if isinstance(effect, Show):
-                self._reports.report(*effect.key, effect.status, None)
-                out += self._to_homes(effect)
+                self._reports.report(*effect.key, effect.status)
+                out += self._waiting.change(effect.key, effect.status)
             elif isinstance(effect, ReplicaGone):
                 self._reports.gone(*effect.key)
             else:
                 out.append(effect)
         return out
-
-    def _to_homes(self, shown: Show) -> Effects:
-        key, homes = shown.key, self.local.view.homes(shown.key.object_id)
-        pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=shown.status)
-        return [self.local.send(home, pending, protocol=PENDING) for home in homes if home != self.local.peer]

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
+from veil.wire.peers.status import StatusRecord
 from veil.wire.placement.holders import Holding
 from veil.wire.placement.holdings import HoldingsQuestion
 from veil.wire.placement.pads import PadsQuestion
@@ -16,7 +17,6 @@ from veil.wire.placement.rounds import AnyBound, InstanceStatus, Transcript
 from veil.wire.signed import Signed
 
 ROUND = "round/1"
-RENEW = "renew/1"
 PENDING = "pending/1"
 HOLDINGS = "holdings/1"
 HOLDERS = "holders/1"
@@ -43,12 +43,12 @@ class Send:
 
 
 @dataclass(frozen=True, slots=True)
-class AskRenewal:
-    """Sends a Renew and brings back the RenewReply (:meth:`Renewals.on_reply`). Never repeated: the next one is due soon."""
+class SendStatus:
+    """Sends a replica's record and brings back the answer (:meth:`Core.on_ack`). Never repeated: the next one is due soon."""
 
     peer: PeerId
     key: ReplicaKey
-    message: Signed
+    record: StatusRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,7 +194,7 @@ class KeepTakeover:
 
 Effect = (
     Send
-    | AskRenewal
+    | SendStatus
     | AskHoldings
     | AnnounceHolding
     | ProbePeer

@@ -2,7 +2,8 @@
 
 from veil.mesh.ports import Mesh, PeerState
 from veil.types import Clock, PeerId
-from veil.wire.presence import PresenceOfOneWhoAbstains, read_presence
+from veil.wire.compatibility import ReleaseFeature
+from veil.wire.presence import PresenceOfOneWhoAbstains, knows, read_presence
 
 MEMBERS_AGE_S = 0.02
 """How old the answer to "who is gone" may be."""
@@ -28,3 +29,7 @@ class MeshLiveness:
         """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
         said = (read_presence(member.metadata) for member in self._mesh.members() if member.peer == peer)
         return next((one.abstains for one in said if isinstance(one, PresenceOfOneWhoAbstains)), 0)
+
+    def says_it_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
+        """True if ``peer`` says of itself that its release has the feature."""
+        return any(member.peer == peer and knows(feature, member.metadata) for member in self._mesh.members())

@@ -14,8 +14,15 @@ from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
 from veil.placement.silence import SilentMembers
 from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term
 from veil.wire.codec import Message
+from veil.wire.compatibility import ReleaseFeature
 from veil.wire.placement.rounds import Open
 from veil.wire.signed import Signed, sign
+
+RETIRED_COMMITTEE_S = 3600.0
+"""How long the endorsements of a replaced committee count: holders have that time to get those of the new one."""
+
+Committee = tuple[tuple[bytes, ...], int]
+"""The members of a key epoch, and its threshold."""
 
 
 @dataclass(kw_only=True)
@@ -44,8 +51,12 @@ class Local:
     probes_confirm: Callable[[PeerId], bool] = lambda peer: True
     """True unless a node that the mesh calls gone may still answer this one (:mod:`veil.placement.probes`)."""
     silent: SilentMembers = field(default_factory=SilentMembers)
+    says_it_has: Callable[[PeerId, ReleaseFeature], bool] = lambda peer, feature: True
+    """True if a member says of itself that its release has the feature."""
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)
+    _committees: dict[Committee, float] = field(init=False, default_factory=dict)
+    _record_number: int = field(init=False, default=0)
 
     def __post_init__(self) -> None:
         self.ranking = Ranking(self.view, self.cluster)
@@ -71,6 +82,23 @@ class Local:
         """Returns the members of all epochs that this node works with or prepares."""
         epochs = (self.epoch, self.last_epoch, self.next_epoch())
         return {PeerId(peer) for parts in epochs if parts is not None for peer in parts.key_epoch.committee}
+
+    def recent_committees(self) -> list[Committee]:
+        """Returns the committees whose endorsements count. The last ones stay while this node has no key epoch."""
+        if self.epoch is not None:
+            now, epoch = self.now(), self.epoch.key_epoch
+            self._committees[epoch.committee, epoch.threshold] = now
+            self._committees = {known: at_s for known, at_s in self._committees.items() if now - at_s < RETIRED_COMMITTEE_S}
+        return list(self._committees)
+
+    def peer_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
+        """True if ``peer`` can be sent the messages of ``feature``."""
+        return peer == self.peer or feature.is_in(self.view.policy().least_version) or self.says_it_has(peer, feature)
+
+    def next_record_number(self) -> int:
+        """Returns the number of a new status record. It follows the clock: a counter would show how busy this node is."""
+        self._record_number = max(self._record_number + 1, int(self.clock.now_s() * 1e6))
+        return self._record_number
 
     def is_gone(self, peer: PeerId) -> bool:
         """True if the mesh calls ``peer`` gone and this node's own probes agree. A node is never gone to itself."""

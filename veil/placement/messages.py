@@ -9,6 +9,7 @@ from veil.placement.local import Local
 from veil.types import ClusterId, Digest, PeerId, RoundId
 from veil.wire.codec import Message, decode
 from veil.wire.placement.admission import RoundAdmission, RoundQueue
+from veil.wire.placement.endorsements import EndorsedLeaves
 from veil.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, TrialAnswer
 from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
@@ -52,6 +53,7 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Countersigned,
         Decline,
         DrawnOpen,
+        EndorsedLeaves,
         GiveBack,
         HeldElsewhere,
         Inputs,

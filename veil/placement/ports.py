@@ -11,12 +11,14 @@ from typing import Protocol
 
 from veil.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator
 from veil.objects.padded import LatePads
+from veil.placement.holder import Holder
 from veil.store.journal import Binding, SpentRound
 from veil.store.rows import LogRow, NodeRows, ObjectRow
 from veil.types import Address, Digest, Epoch, Figures, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, RoundId, Term
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import Envelope
-from veil.wire.placement.rounds import AnyBound, InstanceStatus
+from veil.wire.peers.status import StatusDetails
+from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.policy import ClusterPolicy
 
 
@@ -272,9 +274,19 @@ class CapacityPort(Protocol):
 class ReportPort(Protocol):
     """Shows what this node hears of replicas."""
 
-    def report(
-        self, object_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
-    ) -> None: ...
+    def report(self, object_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus) -> None:
+        """Shows the status of a replica that has no node."""
+        ...
+
+    def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None) -> None: ...
+
+    def unheld(self, key: ReplicaKey, *, is_revoked: bool) -> None:
+        """Notes that the gate has dropped the replica's holder. ``is_revoked``: that node has neither stopped nor gone silent."""
+        ...
+
+    def shown_leaves(self) -> Mapping[ReplicaKey, Digest]:
+        """Returns the hashes of the leaves whose nodes are shown, also from before a restart."""
+        ...
 
     def gone(self, object_id: ObjectId, generation: Generation, replica: int) -> None: ...
 

@@ -29,14 +29,12 @@ from veil.placement.effects import (
     PENDING_BUNDLE,
     PROBE,
     REFETCH_S,
-    RENEW,
     ROUND,
     ROUND_BUNDLE,
     AnnounceHolding,
     Append,
     AskHoldings,
     AskPads,
-    AskRenewal,
     CheckPads,
     DropContent,
     Effect,
@@ -48,8 +46,10 @@ from veil.placement.effects import (
     MakePads,
     ProbePeer,
     Send,
+    SendStatus,
     TakeTurn,
 )
+from veil.placement.gate.claims import is_listed, needs_endorsements
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
 from veil.placement.log.bystanders import bystanders
@@ -57,19 +57,20 @@ from veil.placement.log.leaves import hash_of
 from veil.placement.outbox import ATTEMPT_S, Outbox
 from veil.placement.pad_work import PadWork
 from veil.placement.ports import CapacityPort, ClusterView, EpochParts, PlacementJournal, ReportPort, WantedReplica
-from veil.placement.reasons import DELETED
-from veil.placement.renewal_batches import UNPADDED, RenewalBatches
+from veil.placement.reasons import DELETED, EVICTED
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import PlacementSettings
+from veil.placement.status.batches import StatusBatches
 from veil.placement.winner.fencing import Permit
 from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
-from veil.wire.codec import decode, encode
-from veil.wire.placement.holders import Holding, HoldingHeard
+from veil.wire.codec import decode, decode_one_of, encode
+from veil.wire.peers.status import HeldRecords, StatusDetails
+from veil.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle, RenewReply
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
@@ -135,13 +136,15 @@ class PlacementService:
         self._binding_callbacks: list[Callable[[], None]] = []
         self._coordination_callbacks: list[Callable[[], None]] = []
         cut_off = CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4)
+        liveness = MeshLiveness(mesh, node.clock)
         self._local = Local(
             identity=node.identity,
             cluster=node.cluster,
             view=node.view,
             clock=node.clock,
             random=node.random,
-            liveness=MeshLiveness(mesh, node.clock),
+            liveness=liveness,
+            says_it_has=liveness.says_it_has,
             settings=node.settings,
             traits=node.traits,
             next_epoch=node.next_epoch,
@@ -154,16 +157,7 @@ class PlacementService:
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
         self._outbox = Outbox(mesh, self._local, receive=self._hear_itself, spawn=self._spawn)
-        self._renewal_batches = RenewalBatches(
-            mesh,
-            node.clock,
-            node.identity.peer_id,
-            one_by_one=self._renew,
-            answered=self._core.on_renew_reply,
-            receive=self._core.receive_renewals,
-            perform=self._perform,
-            spawn=self._spawn,
-        )
+        self._statuses = StatusBatches(mesh, self._core, self._perform, self._spawn)
         self._view_moved = True
         self._woken = asyncio.Event()
         self._fetching: set[Digest] = set()
@@ -175,8 +169,7 @@ class PlacementService:
     async def start(self) -> None:
         """Begins to answer and to act. The mesh has been started."""
         self._mesh.serve(ROUND, partial(self._serve_one, ROUND))
-        self._mesh.serve(RENEW, self._serve_renewal)
-        self._mesh.serve(UNPADDED, self._renewal_batches.serve)
+        self._statuses.start()
         self._mesh.serve(PENDING, partial(self._serve_one, PENDING))
         self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
         self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
@@ -247,6 +240,12 @@ class PlacementService:
         """Ends those replicas. The view must have caught up with the chain."""
         self._perform(self._core.holdings.give_up(DELETED, self.is_outlived))
 
+    def end_unlisted(self) -> None:
+        """Ends the replicas whose owners have excluded this node. The view must have caught up with the chain."""
+        view, own = self._local.view, self._local.view.nodes().members.get(self._local.peer)
+        if needs_endorsements(view) and own is not None and own.confirmed_operator is not None:
+            self._perform(self._core.holdings.give_up(EVICTED, lambda workload: not is_listed(view, own.peer, workload)))
+
     def give_up(self) -> None:
         """Ends everything here: this node is no member any more. Level-triggered."""
         self._perform(self._core.holdings.give_up())
@@ -255,6 +254,14 @@ class PlacementService:
         """Takes what the agent says of a replica; it goes out with the next renewal."""
         self._core.status_changed(key, status)
         self._stir()
+
+    def set_details(self, details: Callable[[ReplicaKey], StatusDetails]) -> None:
+        """Has the records for home nodes carry what ``details`` returns."""
+        self._core.renewals.details = details
+
+    def hears(self, holder: PeerId, key: ReplicaKey) -> bool:
+        """True if ``holder`` itself has reported the replica, or its end, to this node of late."""
+        return self._core.statuses.inbox.hears(holder, key)
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
         """Has other nodes take over exactly these of the bound replicas; they run until then. Level-triggered."""
@@ -316,6 +323,7 @@ class PlacementService:
     # turns
 
     def _bindings_changed(self) -> None:
+        self._woken.set()  # the committee is to hear of it
         for callback in self._binding_callbacks:
             callback()
 
@@ -386,11 +394,6 @@ class PlacementService:
     def _hear_itself(self, protocol: str, messages: Sequence[Signed]) -> None:
         self._hear(protocol, self._local.peer, [encode(signed) for signed in messages])
 
-    async def _serve_renewal(self, peer: PeerId, payload: bytes) -> bytes:
-        reply, effects = self._core.receive_renewal(peer, payload)
-        self._perform(effects)
-        return encode(reply)
-
     async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
         self._hear(protocol, peer, [payload])
         return b""
@@ -403,7 +406,12 @@ class PlacementService:
         return encode(self._core.holdings.told(peer, decode(payload, HoldingsQuestion).shards))
 
     async def _serve_holder(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(self._core.holders.on_holding(peer, decode(payload, Holding)))
+        holding = decode_one_of(payload, Holding, EndorsedHolding)
+        heard, effects = self._core.on_holding(peer, holding)
+        self._perform(effects)
+        if holding.added and self._core.holders.waits_for_chain:
+            self._chain.expect("a winner waits for its endorsement")
+        return encode(heard)
 
     async def _serve_probe(self, peer: PeerId, payload: bytes) -> bytes:
         self._core.holdings.announcements.on_probe(peer)
@@ -416,13 +424,13 @@ class PlacementService:
         if self._closed:
             return
         for effect in effects:
-            if not isinstance(effect, AskRenewal | AnnounceHolding | ProbePeer):
+            if not isinstance(effect, SendStatus | AnnounceHolding | ProbePeer):
                 self._stirred_s = self._local.now()
             match effect:
                 case Send():
                     self._outbox.add(effect)
-                case AskRenewal():
-                    self._renewal_batches.add(effect)
+                case SendStatus():
+                    self._statuses.add(effect)
                 case AskHoldings():
                     self._spawn(self._ask_holdings(effect))
                 case AnnounceHolding():
@@ -460,15 +468,6 @@ class PlacementService:
         else:
             log.critical("placement: %s", error, exc_info=error)
 
-    async def _renew(self, effect: AskRenewal) -> None:
-        try:
-            answer = await self._mesh.request(effect.peer, RENEW, encode(effect.message), deadline_s=ATTEMPT_S)
-            reply = decode(answer, RenewReply)
-        except VeilError as error:
-            log.debug("a renewal was not answered: %s", error.message)
-            return
-        self._perform(self._core.on_renew_reply(effect.key, effect.peer, reply))
-
     async def _ask_holdings(self, effect: AskHoldings) -> None:
         """A node asks itself without the mesh."""
         try:
@@ -476,7 +475,8 @@ class PlacementService:
                 answer = self._core.holdings.told(effect.peer, effect.question.shards)
             else:
                 payload = await self._mesh.request(effect.peer, HOLDINGS, encode(effect.question), deadline_s=ATTEMPT_S)
-                answer = decode(payload, HoldingsAnswer)
+                forms: tuple[type[HoldingsAnswer | HeldRecords], ...] = (HoldingsAnswer, HeldRecords)
+                answer = decode_one_of(payload, *forms)
             effects = self._core.on_holdings(effect.peer, answer)
         except VeilError as error:
             log.debug("%s does not report its replicas: %s", effect.peer.hex()[:16], error.message)

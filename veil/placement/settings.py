@@ -54,6 +54,9 @@ Its reservation is over after one, and it says so when asked.
 CLOCKS_APART_MAX_S = 60
 """How far a coordinator's clock may be ahead: a round that would end later than that allows is none."""
 
+ANSWER_MAX_S = 2.0
+"""A renewal that was not answered by then is over; so an answer is of one that was sent no longer ago."""
+
 SILENT_LEASES = 3
 """How many leases may pass without a renewal before a node that SWIM holds alive is given up.
 

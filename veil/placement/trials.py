@@ -83,7 +83,7 @@ class TrialAnswers:
         found = InstanceStatus(phase="Pending", reason=reasons.PLACE_FOUND, observed_s=answer.at_s)
         lacking = InstanceStatus(phase="Pending", reason=reasons.NO_PLACE_FOUND, message=why, observed_s=answer.at_s)
         for replica in range(answer.replicas):
-            self._reports.report(*_template_of(answer), replica, found if replica < answer.places else lacking, None)
+            self._reports.report(*_template_of(answer), replica, found if replica < answer.places else lacking)
 
 
 def _template_of(answer: TrialAnswer) -> tuple[ObjectId, Generation]:

@@ -5,7 +5,7 @@ from typing import Protocol
 
 from veil.store.envelopes import envelope_of
 from veil.store.rows import NodeRow, ObjectRow
-from veil.types import ObjectId, namespace_object_id, namespace_of
+from veil.types import NamespaceId, ObjectId, namespace_object_id, namespace_of
 from veil.wire.objects import KINDS, Envelope
 
 
@@ -18,11 +18,14 @@ def organisations_for(chain: _Chain, workload: Envelope, *, before: float = floa
 
     The namespace counts only if it was last written before the block ``before``.
     """
-    if workload.organisations:
-        return workload.organisations
-    row = chain.object(KINDS["Namespace"], namespace_object_id(namespace_of(workload.object_id)))
-    namespace = envelope_of(row) if row is not None and row.block < before else None
-    return namespace.organisations if namespace is not None else ()
+    return workload.organisations or organisations_of_namespace(chain, namespace_of(workload.object_id), before=before)
+
+
+def organisations_of_namespace(chain: _Chain, namespace: NamespaceId, *, before: float = float("inf")) -> tuple[bytes, ...]:
+    """Returns the accounts that the Namespace names, if it was last written before the block ``before``."""
+    row = chain.object(KINDS["Namespace"], namespace_object_id(namespace))
+    envelope = envelope_of(row) if row is not None and row.block < before else None
+    return envelope.organisations if envelope is not None else ()
 
 
 def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:

@@ -75,3 +75,5 @@ UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another net
 
 BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain bars an organisation from validating
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
+ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
+STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -13,6 +13,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from bench.mesh.wires import Wire
+from tests.doubles.holders import ShownHolders
 from tests.doubles.waiting import ENOUGH_S, until
 from tests.integration.agent.company import INTERNET, REFUSED, Company, at, company, reach, run
 from tests.integration.services.carriers import CLUSTER, DOOR, HOME, Node
@@ -162,9 +163,9 @@ async def test_a_home_node_attaches_where_a_host_behind_nat_waits(lan: Company, 
     node.supervisor.meet([Meeting(peer=HOME.peer_id, hosts=(home.wire.address,), port=DOOR, token=token)])
     member = Mock(identity=HOME, cluster=CLUSTER)
     found = Mock(of=AsyncMock(return_value=ServiceAddress(peer=host, hosts=(), port=DOOR, token=token)))
-    uplinks = HomeUplinks(member, found, home.supervisor, f"0.0.0.0:{DOOR}")
+    uplinks = HomeUplinks(member, ShownHolders(), found, home.supervisor, f"0.0.0.0:{DOOR}")
     spec = {"workload": "pod", "generation": 1, "replica": 0}
-    instance = {"metadata": {"namespace": "team-a"}, "spec": spec, "status": {"peer": peer_id_text(host)}}
+    instance = {"metadata": {"namespace": "team-a", "name": "pod-1-0"}, "spec": spec, "status": {"peer": peer_id_text(host)}}
     member.projection.namespace().homes = ()
     with pytest.raises(Forbidden):
         await uplinks.attach(instance)

@@ -30,6 +30,7 @@ from veil.wire.peers.roles import RolesQuestion
 from veil.wire.peers.round_notes import RoundsQuestion
 from veil.wire.peers.services import ServicesQuestion
 from veil.wire.peers.sources import SourcesQuestion
+from veil.wire.peers.status import StatusBatch, StatusRecord
 from veil.wire.peers.tasks import TasksQuestion
 from veil.wire.peers.use import UseQuestion
 from veil.wire.peers.views import ViewQuestion
@@ -58,7 +59,8 @@ _FOLLOWED = {
 def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
     """As ``peer`` would ask them. Each is about what there is."""
     own, winner, name = whole.node.base.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
-    renewal = _signed(whole, peer, _an(rounds.Renew, bound=bound(peer.peer, 0)))
+    renew = _an(rounds.Renew, bound=bound(peer.peer, 0))
+    renewal = _signed(whole, peer, renew)
     of = SourcesQuestion(namespace=SPACE)
     return {
         "audit/1": [AuditQuestion(leaf=leaf_hash(bound(own, 2).leaf))],
@@ -102,6 +104,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "soon/1": [b""],
         "source-events/1": [of],
         "sources/1": [of],
+        "status/1": [pad_to_class(encode(StatusBatch(entries=(StatusRecord(number=1, report=renew), 1))))],
         "use/1": [UseQuestion(objects=(HELLO,))],
         "use/2": [UseQuestion(objects=(HELLO,))],
         "containers/1": [ContainersQuestion(replicas=((HELLO, 1, 0),))],

@@ -14,6 +14,7 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec import inspect
 from msgspec.structs import replace
 
+from tests.doubles.holders import admitted
 from tests.doubles.mesh.network import FakeMesh
 from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, World
@@ -164,7 +165,7 @@ class Whole:
             ("winner", "winner of another replica"),
         )
         for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.base.identity.peer_id)):
-            self.node.state.reports.report(HELLO, Generation(1), replica, status, bound(peer, replica))
+            self.node.state.reports.report_held(admitted(bound(peer, replica)), status)
         noted = Noted(
             round=ROUND,
             object_id=HELLO,

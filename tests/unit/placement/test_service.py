@@ -385,7 +385,7 @@ async def requests_for(directory, replicas, *, unserved=()):
     """Places a confidential workload that fits on one node, and returns the requests and what each node has shown."""
     directory.mkdir()
     tiny = Figures(cpu_milli=10, memory_bytes=GIB // 100, disk_bytes=0, gpu_count=0)
-    async with Cluster(directory) as cluster:
+    async with Cluster(directory, is_updated=not unserved) as cluster:
         for member in cluster.members:
             member.service.local.view.home_peers = tuple(cluster.peers)
             for protocol in unserved:
@@ -399,8 +399,8 @@ async def requests_for(directory, replicas, *, unserved=()):
 async def test_the_requests_of_a_placement_do_not_grow_with_its_replicas(tmp_path):
     (few, _), (many, shown) = await requests_for(tmp_path / "few", 3), await requests_for(tmp_path / "many", 30)
     assert many.count("round/1", "round/2") <= few.count("round/1", "round/2") + 12, "the winner and its roles may differ"
-    assert many.count("pending/1") == 0 < many.count("pending/2") == few.count("pending/2")
-    assert all(history.count("Placing") == 30 for history in shown)
+    assert many.count("pending/1", "pending/2") == 0 < many.count("status/1") <= few.count("status/1") + 6
+    assert all(history.count("Placing") + history.count("Appending") >= 30 for history in shown)
 
 
 async def test_a_node_of_an_earlier_version_gets_each_message_alone(tmp_path):

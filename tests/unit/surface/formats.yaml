@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 12, since: "0.8.0" }
+  - { name: journal.db, version: 13, since: "0.9.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
@@ -214,6 +214,16 @@ messages:
     veil/holdings-answer.1: "fe3c66d"
     veil/holding.1: "0.8.0"
     veil/holding-heard.1: "0.8.0"
+    veil/holding.2: "0.9.0"
+    veil/holdings-answer.2: "0.9.0"
+    veil/endorsement.1: "0.9.0"
+    veil/endorsements.1: "0.9.0"
+    veil/endorsed-leaves.1: "0.9.0"
+    veil/status-record.1: "0.9.0"
+    veil/status-details.1: "0.9.0"
+    veil/status-batch.1: "0.9.0"
+    veil/status-ack.1: "0.9.0"
+    veil/status-acks.1: "0.9.0"
     veil/held-elsewhere.1: "0.8.0"
     veil/unanswered.1: "0.8.0"
     veil/answered.1: "0.8.0"

@@ -17,18 +17,22 @@ from veil.node.backups.renewal import RENEWAL_S, renew_rules
 from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
 from veil.node.backups.work import ClaimWork, access_of
+from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
+from veil.objects.claims.uses import workloads_using
 from veil.objects.writer import ChainWriter
+from veil.placement.gate.holders import data_holder
+from veil.placement.holder import DataHolder
 from veil.pods.namespace import KubernetesNamespace
 from veil.store.deleted_claims import deleted_claims
 from veil.types import Obj, ReplicaKey, metadata_of
 from veil.wire import compatibility
 from veil.wire.claims import ClaimAddress
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP
 from veil.wire.policy import least_version_in
 from veil.wire.steering import place_of
@@ -79,7 +83,15 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
     store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
-    errands = Errands(store, state.mesh, base.random, access_of=access_of, here=jobs.serve, name_of=state.viewpoint.name_of)
+    errands = Errands(
+        store,
+        state.mesh,
+        base.random,
+        access_of=access_of,
+        holder_at=partial(_holder_at, state),
+        here=jobs.serve,
+        name_of=state.viewpoint.name_of,
+    )
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
     held = partial(_held, state)
     leftovers = BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
@@ -91,6 +103,12 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
     )
     restores = Restores(store, errands, ledger, base.clock, base.random)
     return BackupSupervision(store, base.clock, standing, errands, ledger, restores)
+
+
+def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:
+    claim, space = state.store.find("PersistentVolumeClaim", namespace, name), namespace_id(namespace)
+    users = [object_of(workload) for workload in workloads_using(claim, state.store)] if claim is not None else []
+    return data_holder(state.view, place, space, users=users, homes=state.view.access.homes(space))
 
 
 def _held(state: ClusterState) -> list[ClaimAddress]:

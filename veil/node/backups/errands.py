@@ -9,12 +9,13 @@ from typing import Literal
 
 from msgspec.structs import asdict
 
-from veil.errors import Conflict, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
+from veil.errors import Conflict, Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.values.quantity import parse_bytes
 from veil.mesh.places import member_at, node_at
 from veil.mesh.ports import Mesh
+from veil.placement.holder import DataHolder
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random
@@ -23,6 +24,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.compatibility import release_of
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.wire.presence import knows, read_presence
+from veil.wire.steering import place_of
 
 POLL_S = 0.5
 ASK_DEADLINE_S = 10.0
@@ -32,6 +34,8 @@ SILENCES_MAX = 12
 Action = Literal["copy", "list", "restore"]
 AccessOf = Callable[[Obj, BackedClaim], bytes]
 """Returns what opens one claim's repository, given the namespace's Secret. Raises InvalidInput."""
+HolderAt = Callable[[str, str, str], DataHolder | None]
+"""Asks the gate for the node at a place, given the namespace and the name of a claim."""
 
 
 class Errands:
@@ -44,6 +48,7 @@ class Errands:
         random: Random,
         *,
         access_of: AccessOf,
+        holder_at: HolderAt,
         here: Callable[[PeerId, bytes], Awaitable[bytes]],
         name_of: Callable[[PeerId], str],
     ) -> None:
@@ -51,12 +56,19 @@ class Errands:
         self._mesh = mesh
         self._random = random
         self._access_of = access_of
+        self._holder_at = holder_at
         self._here = here
         self._name_of = name_of
 
-    def node_at(self, place: str) -> PeerId | None:
-        """Returns the node that ``place`` names, unless it is dead or has left."""
-        return node_at(self._mesh, place)
+    def has_node(self, claim: BackedClaim) -> bool:
+        """True if the claim's node is alive, and may get orders about it."""
+        return (
+            node_at(self._mesh, claim.place) is not None and self._holder_at(claim.place, claim.namespace, claim.name) is not None
+        )
+
+    def is_excluded(self, claim: BackedClaim) -> bool:
+        """True if the claim's node is alive, and may get no orders about it."""
+        return node_at(self._mesh, claim.place) is not None and not self.has_node(claim)
 
     def name_at(self, place: str) -> str:
         member = member_at(self._mesh, place)
@@ -96,16 +108,17 @@ class Errands:
         """Has the node at ``place`` carry the order out, and returns its last word. Raises Refused if the job failed.
 
         Once ``is_unwanted``, the node is asked to stop. The answer then ``is_stopped``, or else the job has gone on to its end.
-        Raises Conflict, MeshUnavailable if that node cannot be asked.
+        Raises Conflict, Forbidden, MeshUnavailable if that node cannot be asked.
         """
         silences, name, may_stop = 0, self.name_at(place), self.can_stop(place)
         while True:
             stops = may_stop and is_unwanted()
             try:
-                said = await self._ask(place, BackupStop(id=order.id, claim=order.claim) if stops else order)
+                holder = self._able(place, order)
+                said = await self._ask(holder, BackupStop(id=order.id, claim=order.claim) if stops else order)
             except Unavailable as error:
                 silences += 1
-                if silences >= SILENCES_MAX or self.node_at(place) is None:
+                if silences >= SILENCES_MAX or node_at(self._mesh, place) is None:
                     raise MeshUnavailable(f"{name} does not answer: {error.message}") from error
             else:
                 silences = 0
@@ -124,9 +137,9 @@ class Errands:
         member = member_at(self._mesh, place)
         return member is not None and (member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata))
 
-    def _able(self, place: str) -> PeerId:
+    def _able(self, place: str, order: BackupOrder) -> DataHolder:
         member = member_at(self._mesh, place)
-        if member is None or self.node_at(place) is None:
+        if member is None or node_at(self._mesh, place) is None:
             raise MeshUnavailable("it is down")
         presence = read_presence(member.metadata)
         if (
@@ -136,13 +149,18 @@ class Errands:
         ):
             since = compatibility.BACKUPS.version
             raise Conflict(f"{self._name_of(member.peer)} runs a release before {since}", hint="ask its operator to update it")
-        return member.peer
+        if (holder := self._holder_at(place, order.claim.namespace, order.name)) is None:
+            raise Forbidden(
+                f"{self._name_of(member.peer)} is outside the organisations that may have the claim {order.name}",
+                hint=f"list its organisation again, or move the last backup to another node: `veil restore pvc/{order.name}`",
+            )
+        return holder
 
-    async def _ask(self, place: str, asked: BackupOrder | BackupStop) -> BackupAnswer:
-        peer, payload = self._able(place), encode(asked)
+    async def _ask(self, holder: DataHolder, asked: BackupOrder | BackupStop) -> BackupAnswer:
+        peer, payload = holder.peer, encode(asked)
         if peer == self._mesh.peer_id:
             return decode(await self._here(peer, payload), BackupAnswer)
-        if isinstance(asked, BackupStop) or self.can_stop(place):
+        if isinstance(asked, BackupStop) or self.can_stop(place_of(peer)):
             return decode(await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupAnswer)
         said = decode(await self._mesh.request(peer, OLD_BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupProgress)
         return BackupAnswer(**asdict(said))

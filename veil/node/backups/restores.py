@@ -55,7 +55,12 @@ class Restores:
         """Records the order. Raises NotFound, Conflict, InvalidInput, RestoreNeedsConfirmation, and changes nothing then."""
         if is_terminating(claim.stored):
             raise Conflict(f"{claim.name} is deleted", hint=f"take that back first: `veil undelete pvc/{claim.name}`")
-        moves = self._errands.node_at(claim.place) is None
+        moves = not self._errands.has_node(claim)
+        if self._errands.is_excluded(claim) and not confirmed:
+            raise RestoreNeedsConfirmation(
+                f"{self._errands.name_at(claim.place)} is outside the organisations that may have {claim.name}",
+                hint="`--yes` moves the claim and those that share a pod with it, and leaves behind what is in no backup",
+            )
         others = self._companions(claim) if moves and claim.place else []
         bare = self._bare(claim) if moves and claim.place else []
         for one in (claim, *others):
@@ -95,7 +100,7 @@ class Restores:
             return replace(state, restore=replace(state.restore, unwanted=True)) if is_open else state
 
         order = self._open_order(claim)
-        if self._errands.node_at(claim.place) and not self._errands.can_stop(claim.place):
+        if self._errands.has_node(claim) and not self._errands.can_stop(claim.place):
             raise Conflict(
                 f"{self._errands.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
                 hint="that node keeps the data of before for seven days",
@@ -215,9 +220,9 @@ class Restores:
             claims = self._claims(claim, order)
             if order.copies.keys() - {one.name for one in claims}:
                 raise NotFound("a claim, or its annotation, was deleted during the restore")
-            if all(same_place(one.place, claims[0].place) and self._errands.node_at(one.place) for one in claims):
+            if all(same_place(one.place, claims[0].place) and self._errands.has_node(one) for one in claims):
                 return claims[0].place
-            for one in [one for one in claims if one.place and self._errands.node_at(one.place) is None]:
+            for one in [one for one in claims if one.place and not self._errands.has_node(one)]:
                 if not (order.moves and same_place(one.place, order.place)):
                     raise MeshUnavailable(f"{self._errands.name_at(one.place)} went down", hint="run `veil restore` again")
                 if not self._runs_there(one):

@@ -156,7 +156,7 @@ class BackupSupervision:
 
     async def _copies(self, claim: BackedClaim) -> ClaimBackups:
         """Asks the repository, through the claim's node or else from here. The record answers where that fails."""
-        place = claim.place if self._errands.node_at(claim.place) else self._standing.place
+        place = claim.place if self._errands.has_node(claim) else self._standing.place
         known = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
             said = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)

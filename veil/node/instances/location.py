@@ -1,4 +1,4 @@
-"""An Instance's object says where it runs."""
+"""Reads from an Instance's object which replica it is and where it is shown to run. That permits nothing."""
 
 from veil.errors import NotFound
 from veil.identity import parse_peer_id
@@ -6,11 +6,21 @@ from veil.types import Generation, Obj, PeerId, ReplicaKey, metadata_of
 from veil.wire.objects import object_id
 
 
+def replica_of(instance: Obj) -> ReplicaKey:
+    """Returns what the Instance's agent calls it."""
+    spec = instance["spec"]
+    workload = object_id(metadata_of(instance)["namespace"], spec["workload"])
+    return ReplicaKey(workload, Generation(spec["generation"]), int(spec["replica"]))
+
+
+def leaf_of(instance: Obj) -> str:
+    """Returns what names the placement of a replica, or of a task's slot; empty for none."""
+    return str((instance.get("status") or {}).get("placement", {}).get("leaf", ""))
+
+
 def placed(instance: Obj) -> tuple[PeerId, ReplicaKey]:
-    """Returns the winner that runs ``instance`` and how its agent calls it. Raises NotFound while it is placed nowhere."""
-    metadata, spec = metadata_of(instance), instance["spec"]
+    """Returns the node that ``instance`` is shown on, and its replica. Raises NotFound while it is placed nowhere."""
     peer = instance.get("status", {}).get("peer", "")
     if not peer:
-        raise NotFound(f"Instance {metadata['name']} is not placed yet", hint="see `veil describe instance`")
-    key = ReplicaKey(object_id(metadata["namespace"], spec["workload"]), Generation(spec["generation"]), int(spec["replica"]))
-    return parse_peer_id(peer), key
+        raise NotFound(f"Instance {metadata_of(instance)['name']} is not placed yet", hint="see `veil describe instance`")
+    return parse_peer_id(peer), replica_of(instance)

@@ -11,6 +11,7 @@ from veil.errors import NotFound
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, ObjectId, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
+from veil.wire.peers.status import StatusDetails
 
 
 class PresentReplicas:
@@ -24,6 +25,9 @@ class PresentReplicas:
 
     def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
         return () if self._is_outlived(key.object_id) else self._agent.containers(key)
+
+    def details(self, key: ReplicaKey) -> StatusDetails:
+        return StatusDetails() if self._is_outlived(key.object_id) else self._agent.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""

@@ -8,12 +8,11 @@ hears, so silence is not taken for the last word: after a lease nothing is calle
 """
 
 import logging
-from collections import Counter
 from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from veil.identity import parse_peer_id, peer_id_text
+from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
@@ -22,8 +21,11 @@ from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.node.instances import once
 from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
+from veil.node.instances.holders import Holders
+from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.replicas import instances_of, object_of, placed_instances
 from veil.objects.metadata.notes import following
+from veil.placement.holder import Holder
 from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
@@ -36,10 +38,11 @@ from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Clock, Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
+from veil.types import Clock, Digest, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.containers import ContainerReport
+from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
 from veil.wire.steering import SHORT_PLACE_CHARS
 
@@ -57,6 +60,7 @@ EARLY_MAX = 4096
 Said = tuple[InstanceStatus, AnyBound | None]
 
 LOST = "its node has not reported for a whole lease; if the node is gone, a replica that may run twice is placed again"
+REVOKED = "its node lacks the proof that it holds the replica, or is outside the organisations that may run it"
 
 
 class InstanceReports:
@@ -85,12 +89,9 @@ class InstanceReports:
         self._silent_s = SILENT_RENEWALS * settings.renew_s
         self._heard_s: dict[tuple[str, str], float] = {}
         self._said: dict[ObjectId, dict[tuple[int, int], Said]] = {}
-        self._runners: dict[NamespaceId, Counter[PeerId]] = {}
-        self._held: dict[PeerId, Counter[ObjectId]] = {}
-        """How many replicas of each workload each node holds, by ``_said``."""
-        self._tasks: dict[ObjectId, dict[ReplicaKey, tuple[PeerId, InstanceStatus]]] = {}
-        """The runs of tasks that have a slot and have not ended."""
-        self._subscribers: list[Callable[[ObjectId], None]] = []
+        self.holders = Holders(self._silent_s)
+        self._details: dict[ReplicaKey, StatusDetails] = {}
+        """What came with the last status. Nodes of 0.8.0 send none, and are asked for their words and containers."""
         self._words: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
         self._computed: dict[tuple[str, str], list[str]] = {}
@@ -99,7 +100,7 @@ class InstanceReports:
         self._due = {_key(one) for one in store.list("Workload")}
         """The workloads whose status may have changed."""
         self._early: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
-        """Holds reasons that came before their workload, each with its time: a coordinator sends a reason only once."""
+        """Holds reasons that came before their workload, each with its time: they show as soon as it is here."""
         self._due_namespaces: set[str] = set()
         for kind in ("Namespace", "Workload", "Instance"):
             store.subscribe(kind, self._changed)
@@ -110,14 +111,46 @@ class InstanceReports:
         """Is told what is said of a replica that has no Instance here, such as a place of a pool."""
 
     def report(
-        self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
+        self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None = None
     ) -> None:
-        """Shows this state of a replica. Of an unknown workload, only the reason why a replica waits is kept for later."""
-        self._early.pop(key := ReplicaKey(wanted, generation, replica), None)
+        """Shows a status that makes no node a holder: a coordinator's, or with ``bound`` a home node's copy for a viewer."""
+        self._report(ReplicaKey(wanted, generation, replica), status, bound, None)
+
+    def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None = None) -> None:
+        """Shows a holder's status."""
+        key = holder.key
+        self._report(key, status, holder.bound, details)
+        _, bound = self._said.get(key.object_id, {}).get(key[1:], (None, None))
+        if bound is not None and bound.leaf == holder.bound.leaf:
+            self.holders.put(holder, status)
+        else:
+            self._details.pop(key, None)
+
+    def unheld(self, key: ReplicaKey, *, is_revoked: bool) -> None:
+        """Gives the replica's node nothing more. One whose claim is revoked is not shown either, unless its work has ended."""
+        self.holders.remove(key)
+        live = self._find(*key) if is_revoked else None
+        if live is None or not leaf_of(live) or observed_of(live).has_ended:
+            return
+        if self._once_pod(live) is not None:
+            self._show_on_node(live, replace(once.doubted(live["status"], self._clock.now_s()), message=REVOKED))
+        else:
+            self._show_lost(live, key.object_id, REVOKED)
+
+    def shown_leaves(self) -> dict[ReplicaKey, Digest]:
+        shown = filter(leaf_of, placed_instances(self._store))
+        return {replica_of(instance): Digest(bytes.fromhex(leaf_of(instance))) for instance in shown}
+
+    def _report(self, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None, details: StatusDetails | None) -> None:
+        """Of an unknown workload, only the reason why a replica waits is kept for later."""
+        (wanted, generation, replica), details_before = key, self._details.pop(key, None)
+        self._early.pop(key, None)
+        if details is not None:
+            self._details[key] = details
         live = self._find(wanted, generation, replica)
         if live is None:
             live = self._create(wanted, generation, replica) if self._shows(wanted) else None
-        elif self._said.get(wanted, {}).get((generation, replica)) == (status, bound):
+        elif self._said.get(wanted, {}).get((generation, replica)) == (status, bound) and details == details_before:
             self._heard_s[_key(live)] = self._clock.monotonic_s()
             return
         if live is not None and self._once_pod(live) is not None:
@@ -155,6 +188,9 @@ class InstanceReports:
             if bound is not None and not status.waits:
                 if "peer" not in shown:
                     self._show(live, of, InstanceStatus(phase="Pending", reason=STARTING), bound)
+                if key in self._details:
+                    self._show(self._find(*key) or live, of, status, bound)
+                    return
                 self._note(of, key[1:], (status, bound))
                 self.incomplete.add(key)
                 self.on_incomplete()
@@ -204,7 +240,7 @@ class InstanceReports:
             elif self._has_arrived(key.object_id):
                 del self._early[key]
                 if self._shows(key.object_id) and self._is_asked_for(key.object_id, key._asdict()):
-                    self.report(*key, status, None)
+                    self.report(*key, status)
 
     def _show(
         self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None, containers: list[Obj] | None = None
@@ -213,7 +249,10 @@ class InstanceReports:
         known = live["metadata"].get("annotations") or {}
         if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
             live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
-        in_full = self._in_full(_replica(of, (spec["generation"], spec["replica"])), status)
+        key = _replica(of, (spec["generation"], spec["replica"]))
+        in_full = self._in_full(key, status) if bound is not None else status
+        if bound is not None and status.has_begun and key in self._details:
+            containers = list(map(container_status, self._details[key].containers))
         with self._store.batch(hurried=False):
             reported = {"containers": containers} if containers else {}
             shown = self._store.put({**live, "status": self._status(in_full, bound, before) | reported})
@@ -221,63 +260,24 @@ class InstanceReports:
         self._note(of, (spec["generation"], spec["replica"]), (status, bound))
 
     def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
-        """ObjectNotes what was said of a replica; None forgets it."""
-        self.incomplete.discard(_replica(of, one))
+        """Notes what was said of a replica; None forgets it."""
+        self.incomplete.discard(key := _replica(of, one))
         replicas = self._said.setdefault(of, {})
-        before = replicas.pop(one, None)
+        replicas.pop(one, None)
         if said is not None:
             replicas[one] = said
         elif not replicas:
             del self._said[of]
-        for which, step in ((said, 1), (before, -1)):
-            if which is not None and which[1] is not None:
-                held = self._held.setdefault(PeerId(which[1].leaf.peer), Counter())
-                held[of] += step
-                if not held[of]:
-                    del held[of]
-                self._count_runner(namespace_of(of), PeerId(which[1].leaf.peer), step)
-        for callback in self._subscribers if said != before else ():
-            callback(of)
+        if said is None or said[1] is None:
+            self.holders.remove(key)
+            self._details.pop(key, None)
 
     def note_task(self, run: Obj, is_there: bool) -> None:
         """Notes that the Instance of a task was written or removed. Only what goes wrong with it becomes an Event."""
-        of, status = object_of(run), run["status"]
-        key, runs = _replica(of, (run["spec"]["generation"], run["spec"]["replica"])), self._tasks.pop(of, {})
-        runs.pop(key, None)
-        if is_there and "peer" in status and not observed_of(run).has_ended:
-            runs[key] = parse_peer_id(status["peer"]), InstanceStatus(phase=status["phase"], ready=status["ready"])
-        if runs:
-            self._tasks[of] = runs
+        self.holders.note_task(run, is_there)
+        status = run["status"]
         if is_there and status["reason"] and status["reason"] not in USUAL and not observed_of(run).has_ended:
             self.events.note(run, status["reason"], status["message"], status.get("node", ""), usual=False)
-        for callback in self._subscribers:
-            callback(of)
-
-    def places_of(self, of: ObjectId) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns node and status of each replica that has a node, of a workload or a task."""
-        said = self._said.get(of, {}).items()
-        placed = {_replica(of, one): (PeerId(bound.leaf.peer), status) for one, (status, bound) in said if bound is not None}
-        return placed | self._tasks.get(of, {})
-
-    def subscribe(self, callback: Callable[[ObjectId], None]) -> None:
-        """Has ``callback`` (quick, raises nothing) called with a workload whenever something else is said of its replicas."""
-        self._subscribers.append(callback)
-
-    def _count_runner(self, namespace: NamespaceId, peer: PeerId, step: int) -> None:
-        runners = self._runners.setdefault(namespace, Counter())
-        runners[peer] += step
-        if not runners[peer]:
-            del runners[peer]
-        if not runners:
-            del self._runners[namespace]
-
-    def runners_of(self, namespace: NamespaceId) -> Iterable[PeerId]:
-        """Returns the nodes that hold a replica of the namespace, as far as winners have said."""
-        return self._runners.get(namespace, ())
-
-    def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
-        """Returns the workloads of which ``peer`` holds a replica, as far as winners have said."""
-        return self._held.get(peer, ())
 
     def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], Said]:
         """Returns what was last said of each replica that is shown, by generation and number."""
@@ -285,7 +285,7 @@ class InstanceReports:
         return {one: (self._in_full(_replica(wanted, one), status), bound) for one, (status, bound) in said.items()}
 
     def troubled(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns what does not run as it should where it is placed, and on which node."""
+        """Returns the replicas without details that do not run as they should, and their nodes."""
         return self._placed(lambda status: bool(status.reason) and not status.ready and status.reason not in USUAL)
 
     def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
@@ -300,7 +300,7 @@ class InstanceReports:
             self.events.note(live, reason, words, live.get("status", {}).get("node", ""), usual=False)
 
     def begun(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas of which a container has started, and their nodes."""
+        """Returns the replicas without details of which a container has started, and their nodes."""
         return self._placed(lambda status: status.has_begun)
 
     def _placed(self, chosen: Callable[[InstanceStatus], bool]) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
@@ -308,7 +308,7 @@ class InstanceReports:
             _replica(of, one): (PeerId(bound.leaf.peer), status)
             for of, said in self._said.items()
             for one, (status, bound) in said.items()
-            if bound is not None and chosen(status)
+            if bound is not None and chosen(status) and _replica(of, one) not in self._details
         }
 
     def show_containers(self, key: ReplicaKey, peer: PeerId, containers: Iterable[ContainerReport]) -> None:
@@ -323,6 +323,8 @@ class InstanceReports:
             self.events.changed(shown, before, shown["status"])
 
     def _in_full(self, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
+        if key in self._details:
+            return replace(status, message=self._details[key].message or status.message)
         reason, words = self._words.get(key, ("", ""))
         return replace(status, message=words) if reason and reason == status.reason else status
 
@@ -373,8 +375,8 @@ class InstanceReports:
         self._heard_s = known
         self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
 
-    def _show_lost(self, live: Obj, of: ObjectId) -> None:
-        lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=LOST, observed_s=int(self._clock.now_s()))
+    def _show_lost(self, live: Obj, of: ObjectId, message: str = LOST) -> None:
+        lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=message, observed_s=int(self._clock.now_s()))
         self._show(live, of, lost, None)
 
     def _is_stranded(self, of: ObjectId, instance: Obj) -> bool:

@@ -46,6 +46,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
     """Makes the parts; each registers its protocol with the mesh."""
     identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
     note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
+    placement.set_details(present.details)
     return PeerProtocols(
         down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
         viewing=Viewing(
@@ -55,6 +56,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             contents=state.contents,
             reports=state.reports,
             coordinates=placement.coordinates,
+            hears=placement.hears,
             on_keys=partial(circles.wake, Duty.OBJECTS),
         ),
         auditing=Auditing(
@@ -66,7 +68,15 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             verify=base.chain.verify_placement,
         ),
         logs=MeshLogs(identity=identity, mesh=mesh, sessions=present, access=access, random=base.random),
-        execs=MeshExecs(identity=identity, mesh=mesh, sessions=present, access=access, random=base.random, note=note),
+        execs=MeshExecs(
+            identity=identity,
+            mesh=mesh,
+            sessions=present,
+            access=access,
+            holders=state.reports.holders,
+            random=base.random,
+            note=note,
+        ),
         use=MeshUse(
             identity=identity,
             mesh=mesh,

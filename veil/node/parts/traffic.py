@@ -31,9 +31,14 @@ def make_traffic(base: Foundation, state: ClusterState, work: Execution) -> Traf
     )
     return Traffic(
         reachability=reachability,
-        uplinks=HomeUplinks(member, reachability, carrier, base.settings.services_listen),
+        uplinks=HomeUplinks(member, state.reports.holders, reachability, carrier, base.settings.services_listen),
         calling=Calling(member, reachability=reachability, carrier=carrier),
         service_directory=ServiceDirectory(
-            member, access=state.view.access, store=state.store, reports=state.reports, carrier=carrier, reachability=reachability
+            member,
+            access=state.view.access,
+            store=state.store,
+            holders=state.reports.holders,
+            carrier=carrier,
+            reachability=reachability,
         ),
     )

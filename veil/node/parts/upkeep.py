@@ -90,7 +90,12 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
         claims=claims,
         claim_places=ClaimPlaces(
-            store, projection, claims, acts=acting.acts_on, is_down=lambda place: node_at(mesh, place) is None
+            store,
+            projection,
+            claims,
+            state.reports.holders,
+            acts=acting.acts_on,
+            is_down=lambda place: node_at(mesh, place) is None,
         ),
         claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
         replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),

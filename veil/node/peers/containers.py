@@ -1,4 +1,4 @@
-"""Home nodes ask the winners how each container of an Instance fares."""
+"""Exchanges with nodes of 0.8.0 how each container of an Instance fares. Later ones have that in the status record."""
 
 import asyncio
 import logging

@@ -19,7 +19,8 @@ from veil.client.answers import error_of_class
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
-from veil.node.instances.location import placed
+from veil.node.instances.holders import Holders
+from veil.node.instances.location import replica_of
 from veil.node.peers.shares import MemberSlots
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
@@ -77,6 +78,7 @@ class MeshExecs:
         mesh: Mesh,
         sessions: SessionSource,
         access: Access,
+        holders: Holders,
         random: Random,
         note: Callable[[PeerId, ReplicaKey, str, str], None] = lambda peer, key, what, user: None,
     ) -> None:
@@ -85,6 +87,7 @@ class MeshExecs:
         self._mesh = mesh
         self._sessions = sessions
         self._access = access
+        self._holders = holders
         self._random = random
         self._served: dict[bytes, _Served] = {}
         self._shares = MemberSlots(SESSIONS_MAX, self._forget)
@@ -103,10 +106,9 @@ class MeshExecs:
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, InvalidInput, ContainerFailed, Unavailable.
         """
-        peer, key = placed(instance)
+        peer, key = await self._host_of(instance, OPEN), replica_of(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_exec(key, container, command, tty=tty)
-        self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
         question = ExecOpen(
             session=self._random.bytes(16),
             object_id=key.object_id,
@@ -124,10 +126,9 @@ class MeshExecs:
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, ContainerFailed, Unavailable.
         """
-        peer, key = placed(instance)
+        peer, key = await self._host_of(instance, PORT), replica_of(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_port(key, port)
-        self._access.check(PORT, self._identity.peer_id, key.namespace_id)
         question = PortOpen(
             session=self._random.bytes(16), object_id=key.object_id, generation=key.generation, replica=key.replica, port=port
         )
@@ -136,10 +137,9 @@ class MeshExecs:
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
         """Ends the Instance and begins it anew. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
-        peer, key = placed(instance)
+        peer, key = await self._host_of(instance, RESTART), replica_of(instance)
         if peer == self._identity.peer_id:
             return self._sessions.restart(key, grace_s=grace_s)
-        self._access.check(RESTART, self._identity.peer_id, key.namespace_id)
         question = RestartOne(
             session=self._random.bytes(16),
             object_id=key.object_id,
@@ -149,6 +149,14 @@ class MeshExecs:
         )
         await _ask(self._mesh, peer, RESTART, self._named(question, user, peer))
         return _Remote(self._mesh, peer, question.session)
+
+    async def _host_of(self, instance: Obj, protocol: str) -> PeerId:
+        """Returns the Instance's holder. For an Instance that is shown here, this node's own agent knows whether it is."""
+        own = self._identity.peer_id
+        if (instance.get("status") or {}).get("peer") == peer_id_text(own):
+            return own
+        self._access.check(protocol, own, replica_of(instance).namespace_id)
+        return (await self._holders.require(instance)).peer
 
     def _named(self, question: Message, user: str, peer: PeerId) -> Message:
         """Returns the question with its user's name, if there is one and ``peer`` can read it."""

@@ -15,7 +15,7 @@ from veil.api.streams.logs import ENDED
 from veil.errors import NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
-from veil.node.instances.location import placed
+from veil.node.instances.location import placed  # noqa: TID251 - a question gives that node nothing, and viewers ask too
 from veil.node.peers.shares import MemberSlots
 from veil.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode

@@ -13,8 +13,8 @@ from veil.manifest.network.network_policies import PolicyTable
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, NameTable, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
+from veil.node.instances.holders import Holders
 from veil.node.instances.replicas import object_of
-from veil.node.instances.reports import InstanceReports
 from veil.store.ahead import Key
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
@@ -93,10 +93,10 @@ class _Known:
 class KnownNames:
     """Knows the names of namespaces, and the replicas behind them."""
 
-    def __init__(self, store: ObjectStore, projection: Projection, reports: InstanceReports, clock: Clock) -> None:
+    def __init__(self, store: ObjectStore, projection: Projection, holders: Holders, clock: Clock) -> None:
         self._store = store
         self._projection = projection
-        self._reports = reports
+        self._holders = holders
         self._clock = clock
         self._known: dict[NamespaceId, _Known] = {}
         self._ready: dict[tuple[ObjectId, bool], tuple[ReadyReplica, ...]] = {}
@@ -104,7 +104,7 @@ class KnownNames:
         """The NetworkPolicies that the chain has, by namespace, apart from the changes in ``_anchored_due``."""
         self._anchored_due: set[ObjectId] = set()
         projection.subscribe_objects(self._projected)
-        reports.subscribe(self._reported)
+        holders.subscribe(self._reported)
         for kind in ("Namespace", *READ_KINDS):
             store.subscribe(kind, self._stored)
 
@@ -144,13 +144,13 @@ class KnownNames:
     def runs(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if ``peer`` holds a replica of one of the namespace's workloads."""
         workloads = self._store.grouped("Workload", object_of)
-        return any(namespace_of(of) == namespace and workloads.of(of) for of in self._reports.held_by(peer))
+        return any(namespace_of(of) == namespace and workloads.of(of) for of in self._holders.held_by(peer))
 
     def ready(self, of: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
-        """Returns a workload's ready replicas, as winners have said. ``unready``: also those that only run."""
+        """Returns a workload's ready replicas, as their holders report. ``unready``: also those that only run."""
         found = self._ready.get((of, unready)) or tuple(
-            ReadyReplica(peer=peer, generation=key.generation, replica=key.replica)
-            for key, (peer, status) in sorted(self._reports.places_of(of).items())
+            ReadyReplica(peer=holder.peer, generation=key.generation, replica=key.replica)
+            for key, (holder, status) in sorted(self._holders.places_of(of).items())
             if status.ready or (unready and status.phase == "Running")
         )
         if found:
@@ -261,12 +261,12 @@ class KnownNames:
         return known.policy_table.update({**objects["Workload"], **moved}, policies, unread=unread)
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
-        """Returns the nodes that hold a workload's replicas, as far as winners have said."""
-        return tuple(sorted({peer for peer, _ in self._reports.places_of(object_id(namespace, workload)).values()}))
+        """Returns the nodes that hold a workload's replicas."""
+        return tuple(sorted({holder.peer for holder, _ in self._holders.places_of(object_id(namespace, workload)).values()}))
 
     def _named(self, obj: Obj | None) -> Obj | None:
         """A task has a name only while it has a slot: thousands that wait or have ended would push other names out."""
-        return None if obj is not None and is_task(obj) and not self._reports.places_of(object_of(obj)) else obj
+        return None if obj is not None and is_task(obj) and not self._holders.places_of(object_of(obj)) else obj
 
     def _objects(self, kind: str, namespace: NamespaceId) -> dict[str, Obj]:
         return {

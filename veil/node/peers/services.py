@@ -20,7 +20,7 @@ from veil.manifest.network.node_ports import OPENS
 from veil.manifest.network.services import node_ports_of, opens_unlisted
 from veil.mesh.ports import PeerState
 from veil.node.instances import name_conditions
-from veil.node.instances.reports import InstanceReports
+from veil.node.instances.holders import Holders
 from veil.node.peers.member import LocalMember
 from veil.node.peers.names import KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
@@ -93,7 +93,7 @@ class ServiceDirectory:
         *,
         access: Access,
         store: ObjectStore,
-        reports: InstanceReports,
+        holders: Holders,
         carrier: CarrierSupervisor | None,
         reachability: Reachability,
     ) -> None:
@@ -102,8 +102,8 @@ class ServiceDirectory:
         self._mesh = member.mesh
         self._projection = member.projection
         self._store = store
-        self._reports = reports
-        self._names = KnownNames(store, member.projection, reports, member.clock)
+        self._holders = holders
+        self._names = KnownNames(store, member.projection, holders, member.clock)
         self._clock = member.clock
         self._carrier = carrier
         self._reachability = reachability
@@ -265,7 +265,7 @@ class ServiceDirectory:
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
             answer = self._names.answer(namespace)
-            ticket, runners = self._ticket(namespace, self._identity.peer_id), tuple(self._reports.runners_of(namespace))
+            ticket, runners = self._ticket(namespace, self._identity.peer_id), tuple(self._holders.runners_of(namespace))
             self._heard[name] = _Heard(answer.services, ticket, answer.policies, runners=runners)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
@@ -371,7 +371,7 @@ class ServiceDirectory:
         if not self._may_read(SERVICES, sender, question.namespace):
             return encoded_patch(None, None)
         namespace, numbers = question.namespace, self._projection.address_blocks()
-        blocks = tuple(sorted(numbers[peer] for peer in self._reports.runners_of(namespace) if peer in numbers))
+        blocks = tuple(sorted(numbers[peer] for peer in self._holders.runners_of(namespace) if peer in numbers))
         return encoded_patch(self._names.patch(namespace, question.known), self._ticket(namespace, sender), blocks)
 
     async def _serve_whole(self, sender: PeerId, payload: bytes) -> bytes:

@@ -3,7 +3,8 @@
 import asyncio
 
 from veil.errors import Forbidden, MeshUnavailable
-from veil.node.instances.location import placed
+from veil.node.instances.holders import Holders
+from veil.node.instances.location import replica_of
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.services.relay import Failed, Stream
@@ -18,8 +19,11 @@ ATTACH_S = 20.0
 class HomeUplinks:
     """Implements the API's UplinkSource. ``listen`` is where this node's own carrier listens, if it has one."""
 
-    def __init__(self, member: LocalMember, reachability: Reachability, carrier: CarrierSupervisor | None, listen: str) -> None:
+    def __init__(
+        self, member: LocalMember, holders: Holders, reachability: Reachability, carrier: CarrierSupervisor | None, listen: str
+    ) -> None:
         self._member = member
+        self._holders = holders
         self._reachability = reachability
         self._carrier = carrier
         host = listen.rpartition(":")[0]
@@ -27,9 +31,10 @@ class HomeUplinks:
 
     async def attach(self, instance: Obj) -> Stream:
         """Returns the stream of the Instance's uplink. Raises Forbidden, NotFound, MeshUnavailable."""
-        (peer, key), me = placed(instance), self._member.identity
+        key, me = replica_of(instance), self._member.identity
         if me.peer_id not in self._member.projection.namespace(key.namespace_id).homes:
             raise Forbidden("only a home node of the namespace attaches to an uplink", hint="ask one of its homePeers")
+        peer = (await self._holders.require(instance)).peer
         try:
             async with asyncio.timeout(ATTACH_S):
                 found = ServiceAddress(peer=peer, hosts=(), port=0) if peer == me.peer_id else await self._reachability.of(peer)

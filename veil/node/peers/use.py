@@ -14,7 +14,7 @@ from veil.agent.ports import UseMeter
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
-from veil.node.instances.location import placed
+from veil.node.instances.location import placed  # noqa: TID251 - a question gives that node nothing, and viewers ask too
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id

@@ -23,7 +23,6 @@ from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
 from veil.types import Digest, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, Secret, namespace_of
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope
 from veil.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
 
@@ -56,14 +55,13 @@ class _Seen:
     life: bytes = b""
     """The name of the namespace's life in which the keys were asked for."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
-    leaves: set[Digest] = field(default_factory=set, compare=False)
-    """The placements among ``replicas`` that have had an Instance here."""
 
 
 class Viewing:
     """Answers viewers' nodes; and, where this node is one, shows what it is told. :meth:`sync` is level-triggered.
 
-    ``on_keys`` is called when sealed parts can be opened, or cannot any more. What ``coordinates`` is known here anyway.
+    ``on_keys`` is called when sealed parts can be opened, or cannot any more. What ``coordinates`` is known here anyway,
+    and so is a replica whose holder this node ``hears`` as a stand-in: a home node's copy of that record can only be older.
     """
 
     def __init__(
@@ -75,6 +73,7 @@ class Viewing:
         contents: Contents,
         reports: InstanceReports,
         coordinates: Callable[[ObjectId], bool],
+        hears: Callable[[PeerId, ReplicaKey], bool],
         on_keys: Callable[[], None],
     ) -> None:
         self._mesh = mesh
@@ -83,6 +82,7 @@ class Viewing:
         self._contents = contents
         self._reports = reports
         self._coordinates = coordinates
+        self._hears = hears
         self._on_keys = on_keys
         self._seen: dict[NamespaceId, _Seen] = {}
         mesh.serve(VIEW, self._serve)
@@ -128,9 +128,8 @@ class Viewing:
             except VeilError as error:
                 log.info("%s does not return the sealed objects that it can read: %s", peer_id_text(home)[-8:], error.message)
                 continue
-            if (now := self._taken(namespace, life, pages)) != before:
-                self._seen[namespace] = now
-                self._show(namespace, before, now)
+            now = self._seen[namespace] = self._taken(namespace, life, pages)
+            self._show(namespace, before, now)
             return
 
     async def _pages(self, namespace: NamespaceId, home: PeerId, before: _Seen) -> dict[bytes, tuple[Digest, ViewAnswer]]:
@@ -169,26 +168,18 @@ class Viewing:
         if (before.keys, before.life) != (now.keys, now.life):
             self._contents.lend({digest: Secret(key) for digest, key in now.keys.items()}, life=now.life, instead_of=before.keys)
             self._on_keys()
-        for of, generation, replica in before.replicas - now.replicas:
+        for of, generation, number in before.replicas - now.replicas:
             if not self._coordinates(of):
-                self._reports.gone(of, Generation(generation), replica)
+                self._reports.gone(of, Generation(generation), number)
         for workload in (one for _, answer in now.pages.values() for one in answer.workloads or ()):
             of = ObjectId(workload.object_id)
-            listed = {ReplicaKey(of, Generation(one.generation), one.replica): one for one in workload.replicas}
-            now.leaves |= self._report(of, {key: one for key, one in listed.items() if key in now.replicas}, before.leaves)
-
-    def _report(self, of: ObjectId, listed: dict[ReplicaKey, ViewedReplica], known: set[Digest]) -> set[Digest]:
-        """Shows a workload's replicas, and returns the placements that have had an Instance here, as ``known`` had before.
-
-        Winners also report to a viewer that is a stand-in. A home node that lags must not bring back what they have ended.
-        """
-        leaves = {key: leaf_hash(one.bound.leaf) for key, one in listed.items() if one.bound is not None}
-        shown = self._reports.said_of(of)
-        ended = {key for key, leaf in leaves.items() if leaf in known and key[1:] not in shown}
-        for key, one in listed.items():
-            if key not in ended:
-                self._reports.report(*key, one.status, one.bound)
-        return {leaves[key] for key in ended | (leaves.keys() & self._reports.places_of(of))}
+            held = self._reports.holders.places_of(of)
+            for replica in workload.replicas:
+                key = ReplicaKey(of, Generation(replica.generation), replica.replica)
+                nodes = [held[key][0].peer] if key in held else []
+                nodes += [PeerId(replica.bound.leaf.peer)] if replica.bound is not None else []
+                if key in now.replicas and not any(self._hears(node, key) for node in nodes):
+                    self._reports.report(*key, replica.status, replica.bound)
 
     def _workloads(self, namespace: NamespaceId) -> Workloads:
         rows = (row for row in self._projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) == namespace)

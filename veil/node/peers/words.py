@@ -1,4 +1,4 @@
-"""Home nodes ask the winners why Instances do not run, to tell their owners, and only of what they may read.
+"""Exchanges with nodes before 0.9.0 why Instances do not run. Later ones have that in the status record.
 
 What a winner tells everybody of a sealed template has none of the runtime's or the registry's own words.
 """

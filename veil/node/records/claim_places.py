@@ -22,6 +22,7 @@ from veil.manifest.steering import (
     restoring_of,
     same_places,
 )
+from veil.node.instances.holders import Holders
 from veil.node.records.batch import look_at
 from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
 from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
@@ -48,6 +49,7 @@ class ClaimPlaces:
         store: ObjectStore,
         projection: Projection,
         writer: ClaimWriter,
+        holders: Holders,
         *,
         acts: Callable[[Obj], bool],
         is_down: Callable[[str], bool],
@@ -55,6 +57,7 @@ class ClaimPlaces:
         self._store = store
         self._projection = projection
         self._writer = writer
+        self._holders = holders
         self._acts = acts
         self._is_down = is_down
 
@@ -104,7 +107,8 @@ class ClaimPlaces:
 
     def _groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
         """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
-        instances = sorted(instances_of(workload, self._store), key=lambda one: int(one["spec"]["replica"]))
+        held = filter(self._holders.find, instances_of(workload, self._store))
+        instances = sorted(held, key=lambda one: int(one["spec"]["replica"]))
         if own_volumes(workload):
             begun = {one["spec"]["replica"]: one for one in instances if begun_at(one)}
             for replica, claims in claims_by_replica(workload, self._store).items():

@@ -36,6 +36,7 @@ class TasksCapability(Capability):
         home = TaskHome(
             table=base.journal.task_objects,
             store=state.store,
+            holders=state.reports.holders,
             clock=base.clock,
             random=base.random,
             ask=partial(self._request, TASKS),

@@ -13,10 +13,12 @@ from veil.errors import LimitExceeded, VeilError
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.mesh.ports import Handler
+from veil.node.instances.holders import Holders
+from veil.node.instances.location import leaf_of
 from veil.node.instances.once import patience_s
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.records import TaskRecords, name_of, task_of
-from veil.node.tasks.runs import failed, leaf_of, order_of, reported, ticket_of, waiting
+from veil.node.tasks.runs import failed, order_of, reported, ticket_of, waiting
 from veil.placement.reasons import DELETED, NODE_LOST
 from veil.rollout.instance import observed_of
 from veil.rollout.pod_identity import is_of_once
@@ -68,11 +70,20 @@ class HostLinks:
     """Has at most one question under way to each host. ``ask`` sends TASKS; ``wake`` hears that a host answers again."""
 
     def __init__(
-        self, records: TaskRecords, lifecycle: TaskLifecycle, clock: Clock, ask: Handler, wake: Callable[[], None], lease_s: float
+        self,
+        records: TaskRecords,
+        lifecycle: TaskLifecycle,
+        holders: Holders,
+        clock: Clock,
+        *,
+        ask: Handler,
+        wake: Callable[[], None],
+        lease_s: float,
     ) -> None:
         self._records = records
         self._store = records.store
         self._lifecycle = lifecycle
+        self._holders = holders
         self._clock = clock
         self._ask = ask
         self._wake = wake
@@ -82,8 +93,10 @@ class HostLinks:
         self.questions = WorkQueue("hosts of tasks", self._exchange)
 
     def is_usable(self, slot: Obj) -> bool:
-        """True if the slot's host answers. One that was never asked is asked now."""
-        link = self._link(parse_peer_id(slot["status"]["peer"]))
+        """True if the slot has a holder that answers. One that was never asked is asked now."""
+        if (holder := self._holders.find(slot)) is None:
+            return False
+        link = self._link(holder.peer)
         return bool(link.turn) and self._shunned_s.get(leaf_of(slot), 0.0) <= self._clock.monotonic_s()
 
     def _link(self, peer: PeerId) -> _Link:
@@ -125,7 +138,7 @@ class HostLinks:
 
     async def _exchange(self, peer: PeerId) -> float | None:
         link = self._links[peer]
-        orders = self._orders(link) if link.turn else ()
+        orders = self._orders(peer, link) if link.turn else ()
         drop, expected = (tuple(islice(tickets, TICKETS_MAX - ORDERS_MAX)) for tickets in (link.drop, link.accepted))
         runs = {one: self._store.find("Instance", *link.runs[one]) for one in (*expected, *(order.ticket for order in orders))}
         stop = tuple((one, stop_s) for one, run in runs.items() if run and (stop_s := self._stop_s(run)) is not None)
@@ -152,14 +165,18 @@ class HostLinks:
             ASK_S if link.unsent or link.unsure or link.accepted or link.drop or answer.reports or not answer.is_obeyed else None
         )
 
-    def _orders(self, link: _Link) -> tuple[TaskOrder, ...]:
+    def _orders(self, peer: PeerId, link: _Link) -> tuple[TaskOrder, ...]:
         orders = []
         for ticket in list(islice(chain(link.unsure, link.unsent), ORDERS_MAX)):
             run = self._run(link, ticket)
             if (task := self._records.find(task_of(run))) is None:
                 continue
+            if (holder := self._holders.find(run)) is None or holder.peer != peer:
+                if ticket in link.unsent or self._has_lost_slot(run):  # else this node has restarted, and has yet to hear it
+                    self._give_up(link, ticket, SLOT_LOST, "its node has lost its slot, and may have started it")
+                continue
             try:
-                orders.append(order_of(run, task, self._store))
+                orders.append(order_of(holder, run, task, self._store))
             except LimitExceeded as error:
                 self._records.write([failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
         return tuple(orders)
@@ -184,12 +201,13 @@ class HostLinks:
         is_long = now_s - link.silent_since_s >= SILENT_MAX_S
         for ticket in [*link.unsent, *(chain(link.unsure, link.accepted) if is_long else ())]:
             run = self._run(link, ticket)
-            slot = self._store.find("Instance", run["metadata"]["namespace"], run["status"][POOL]["slot"])
-            if ticket in link.unsent or (
-                leaf_of(slot or {}) != leaf_of(run) and self._is_fenced(run, now_s - link.silent_since_s)
-            ):
+            if ticket in link.unsent or (self._has_lost_slot(run) and self._is_fenced(run, now_s - link.silent_since_s)):
                 self._give_up(link, ticket, NODE_LOST, "its node has not reported for a whole lease, so its end is unknown")
         return AWAY_ASK_S if is_long and not (link.unsure or link.accepted) else ASK_S
+
+    def _has_lost_slot(self, run: Obj) -> bool:
+        slot = self._store.find("Instance", run["metadata"]["namespace"], run["status"][POOL]["slot"])
+        return leaf_of(slot or {}) != leaf_of(run)
 
     def _is_fenced(self, run: Obj, silent_s: float) -> bool:
         """Only a Pod with ``once`` waits for that."""

@@ -12,11 +12,12 @@ from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import ONE_POD
 from veil.manifest.references import missing
 from veil.manifest.withheld import withheld_from
+from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of
 from veil.node.instances.slot_rules import exceeded
 from veil.node.tasks.matching import Shape, obstacle
 from veil.node.tasks.records import TaskRecords, name_of, task_of
-from veil.node.tasks.runs import assigned, contents_for, leaf_of, waiting
+from veil.node.tasks.runs import assigned, contents_for, waiting
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.groups import Name
 from veil.types import Clock, Figures, Obj, Random

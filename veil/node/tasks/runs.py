@@ -12,6 +12,8 @@ from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.once import has_begun
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.objects.split import without_figures
+from veil.placement.holder import Holder
+from veil.placement.log.leaves import hash_of
 from veil.placement.reasons import PLACING
 from veil.rollout.instance import desired_of, new_instance
 from veil.rollout.pod_identity import is_of_once
@@ -80,12 +82,7 @@ def ticket_of(run: Obj) -> bytes:
     return bytes.fromhex(run["status"][POOL].get("ticket", ""))
 
 
-def leaf_of(instance: Obj) -> str:
-    """Returns what names the placement of a slot, or of a run's slot; empty for none."""
-    return str((instance.get("status") or {}).get("placement", {}).get("leaf", ""))
-
-
-def order_of(run: Obj, task: Obj, store: ObjectStore) -> TaskOrder:
+def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore) -> TaskOrder:
     """Returns what the host needs, with the present contents of the objects that the template names. Raises LimitExceeded."""
     template, resources = without_figures(task["spec"]["template"])
     if "backoffLimit" in template:
@@ -95,7 +92,7 @@ def order_of(run: Obj, task: Obj, store: ObjectStore) -> TaskOrder:
         raise LimitExceeded(f"with its ConfigMaps and Secrets it takes {len(body)} bytes, BODY_MAX_BYTES is {BODY_MAX_BYTES}")
     return TaskOrder(
         ticket=ticket_of(run),
-        slot=bytes.fromhex(leaf_of(run)),
+        slot=hash_of(slot.bound.leaf),
         workload=run["spec"]["workload"],
         generation=run["spec"]["generation"],
         replica=run["spec"]["replica"],

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.mesh.ports import Handler
+from veil.node.instances.holders import Holders
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.links import HostLinks
 from veil.node.tasks.queues import TaskQueues
@@ -23,6 +24,7 @@ class TaskHome:
 
     table: TaskObjects
     store: ObjectStore
+    holders: Holders
     clock: Clock
     random: Random
     ask: Handler
@@ -46,7 +48,9 @@ class TaskScheduler:
         self.node = node
         self.records = TaskRecords(node.table, node.store, node.namespace_uid)
         self.lifecycle = TaskLifecycle(self.records, node.clock, node.random)
-        self.links = HostLinks(self.records, self.lifecycle, node.clock, node.ask, self._wake, node.lease_s)
+        self.links = HostLinks(
+            self.records, self.lifecycle, node.holders, node.clock, ask=node.ask, wake=self._wake, lease_s=node.lease_s
+        )
         self.queues = TaskQueues(self.records, node.clock, node.random, self.links.is_usable)
         self._pods: dict[Name, int] = {}
         self._pods_by_namespace = Counter[str]()

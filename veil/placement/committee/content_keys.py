@@ -26,6 +26,7 @@ from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import shown_max
 from veil.placement.rules.eligibility import anchored, anchored_in
+from veil.placement.rules.groups import is_trial
 from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
@@ -106,6 +107,8 @@ class KeyKeeper:
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
             log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
             return []
+        if not is_trial(self.local.view, ObjectId(opened.object_id)):
+            self._holders.endorser.grant(opened, winner)
         leaf = bound.leaf if bound is not None and request.piece == "template" else None
         self._waiting[wanted, winner, RoundId(opened.round)] = _Granted(opened, winner, request.piece, leaf, until)
         while len(self._waiting) > ROUNDS_HELD_MAX:
@@ -157,7 +160,7 @@ class KeyKeeper:
             return False
         if granted.leaf is None:
             return not self._holders.held_before(granted.opened)
-        return not (self._holders.would_forget(granted.leaf) or self._holders.is_held_by_another(granted.opened, granted.leaf))
+        return not (self._holders.would_forget(granted.leaf) or self._holders.is_held_by_another(granted.leaf))
 
     def _give(self, wanted: Digest, content: bytes, granted: _Granted) -> Effects:
         parts = self.local.parts_of(granted.opened.epoch)

@@ -612,6 +612,11 @@ class Coordinator:
 
     # what is shown
 
+    def waiting_reason(self, key: ReplicaKey) -> str:
+        """Returns the reason that is shown for a replica which this node is to place; empty if it has a node."""
+        waits = key in self.backlog and self.leases.get(key) is None and self.shards.is_acting(shard_of(key.object_id))
+        return self._conditions.of(key)[0] if waits else ""
+
     def _tell_gone(self) -> Effects:
         """Returns retired replicas that nobody holds, as far as one lease of listening can tell."""
         effects: Effects = []

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from veil.placement import reasons
+from veil.placement.gate.claims import ReplicaClaim, is_endorsed, is_listed, needs_endorsements, workload_of
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound, rank_of
 from veil.placement.log.leaves import hash_of, key_of
@@ -20,6 +21,7 @@ from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 from veil.types import Digest, PeerId, ReplicaKey, Shard
+from veil.wire.placement.endorsements import Endorsements
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
 
@@ -147,6 +149,34 @@ class LeaseTable:
         self._forget_earlier(key, last.peer)
         self._leases[key] = last
         return False
+
+    def counts(self, renew: Renew, endorsements: Endorsements) -> bool:
+        """True unless the cluster requires endorsements, and the claim lacks them or the owner has excluded its node.
+
+        A known lease needs none to begin or to end. A node without a key epoch cannot check any, and places nothing.
+        """
+        local, leaf = self.local, renew.bound.leaf
+        known = self._leases.get(key_of(leaf))
+        is_known = known is not None and known.bound.leaf == leaf
+        if not needs_endorsements(local.view) or (is_known and renew.status.reason == reasons.STOPPED):
+            return True
+        if not is_listed(local.view, leaf.peer, leaf.object_id):
+            return False
+        if is_known and (renew.status.reason == reasons.WAITING_FOR_KEY or workload_of(local.view, leaf.object_id) is None):
+            return True
+        return not local.recent_committees() or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
+
+    def reply_uncounted(self, renew: Renew, *, acting: bool) -> RenewReply:
+        """Returns the answer to a claim that does not count. It may yet, unless its replica is unwanted or has another node."""
+        key = key_of(renew.bound.leaf)
+        if not acting or not is_bound(self.local, renew.bound):
+            return RenewReply(keep=True)
+        found, reason = anchored(self.local.view, key.object_id), self._unwanted(key)
+        if found is not None and (key.generation < found.generation or is_above(found, key)):
+            reason = reasons.RETIRED
+        elif self._is_outranked(self._leases.get(key), renew.bound):
+            reason = reasons.SUPERSEDED
+        return RenewReply(keep=not reason, reason=reason)
 
     def heard(self, sender: PeerId, renew: Renew) -> bool:
         """Takes a renewal in.

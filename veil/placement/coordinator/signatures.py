@@ -1,7 +1,7 @@
 """Holds leaves that wait for a second coordinator's signature, where the cluster has a state channel.
 
-Both other coordinators of the shard are asked, the first answer does. One that does not come in time leaves the leaves to their
-append, as does a replica that was given to another node in this term already.
+The shard's coordinators of other organisations are asked, and the first answer does. Without one in time the leaves wait for
+their append, as does a replica that was given to another node in this term already.
 """
 
 from collections.abc import Sequence
@@ -12,6 +12,7 @@ from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.proofs import TakeoverProof
 from veil.placement.effects import Effects
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_signed_apart
 from veil.placement.log.leaves import hash_of
 from veil.types import Digest, PeerId, ReplicaKey, Shard, Term
 from veil.wire.merkle import proof_of
@@ -63,7 +64,7 @@ class Countersignatures:
         """
         proof, term = group[0].accepted.proof, self.local.ranking.term()
         ranks = self.local.ranking.coordinators(shard, term)
-        others = [peer for peer in ranks if peer != self.local.peer and not self.local.liveness.gone(peer)]
+        others = [peer for peer in ranks if self._may_second(peer) and not self.local.liveness.gone(peer)]
         if not self.local.view.policy().has_channel or self.local.peer not in ranks or not others:
             return []
         if proof is None or isinstance(proof, TakeoverProof):
@@ -81,10 +82,13 @@ class Countersignatures:
         """Makes bindings of the leaves with the first signature of another coordinator."""
         asked = self._asked.get(Digest(said.root))
         ranks = self.local.ranking.coordinators(Shard(said.shard), Term(said.term))
-        if asked is None or asked.said != said or signer == self.local.peer or signer not in ranks:
+        if asked is None or asked.said != said or not self._may_second(signer) or signer not in ranks:
             return []
         del self._asked[Digest(said.root)]
         return [SignedLeaf(_countersigned(asked, signed, index), waiting) for index, waiting in asked.waiting.items()]
+
+    def _may_second(self, peer: PeerId) -> bool:
+        return peer != self.local.peer and is_signed_apart(self.local.view, (self.local.peer, peer))
 
     def overdue(self) -> list[WaitingLeaf]:
         """Returns the leaves that no other coordinator signed in time: they are to be appended."""

@@ -4,7 +4,7 @@ The second is for clusters with a state channel, on a chain whose blocks are slo
 coordinator has signed, and its leaf is appended later, together with others. The log stays the judge: an append that the signers
 did not know of outranks what they signed.
 
-1. The round's coordinator signs the leaf and asks the other two to countersign.
+1. The round's coordinator signs the leaf and asks those of other organisations to countersign.
 2. A second coordinator signs if the partials show that winner's mark, it knows no other holder, the log is unchanged since the
    round opened, and it has signed no other live leaf for the replica in this term. It writes the leaf to its journal first.
 3. With one countersignature, members release the template's key and the winner starts the container.
@@ -22,15 +22,18 @@ If one coordinator lies, two nodes can start the replica, and an honest coordina
 the third has to hear both holders for that; otherwise both run until the append.
 """
 
+from collections.abc import Collection
 from functools import lru_cache
 
 from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
+from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.ranking import shard_of
 from veil.store.organisations import is_among, organisations_for
 from veil.types import ClusterId, ObjectId, PeerId, Shard, Term
+from veil.wire import compatibility
 from veil.wire.merkle import is_in
 from veil.wire.placement.rounds import AnyBound, Bound, Countersignature, Countersigned
 from veil.wire.signed import verify_signature
@@ -50,7 +53,16 @@ def is_bound(local: Local, bound: AnyBound, *, final: bool = False, sound: bool 
     if isinstance(bound, Bound):
         return leaf_is_appended(local, bound, final=final, sound=sound) and _may_stand(local, bound)
     is_in_force = (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0
+    if final and compatibility.ENDORSEMENTS.is_in(local.view.policy().least_version):
+        is_in_force = is_in_force and is_signed_apart(local.view, bound.signers)
     return is_in_force and is_signed(local, bound, sound=sound)
+
+
+def is_signed_apart(view: ClusterView, signers: Collection[bytes]) -> bool:
+    """True if the signers belong to two organisations, or the cluster has only one."""
+    nodes = view.nodes()
+    organisations = {nodes.by_peer[PeerId(signer)].organisation for signer in signers if signer in nodes.by_peer}
+    return len(organisations) > 1 or all(node.organisation in organisations for node in nodes.members.values())
 
 
 def _may_stand(local: Local, bound: Bound) -> bool:
@@ -81,8 +93,8 @@ def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
 
 
 def is_overdue(local: Local, signed: Countersigned) -> bool:
-    """True if half of the time is over in which the signatures stand in for an append."""
-    return 2 * _terms_left(local, signed) <= _terms(local, signed)
+    """True if half of the time is over in which the signatures stand in for an append, or the gate admits no node for them."""
+    return 2 * _terms_left(local, signed) <= _terms(local, signed) or not is_signed_apart(local.view, signed.signers)
 
 
 def _terms_left(local: Local, signed: Countersigned) -> int:

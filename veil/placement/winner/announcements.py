@@ -7,13 +7,17 @@ many members answer for the others to reach the threshold, the holder knows that
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from msgspec.structs import asdict
+
 from veil.placement.effects import AnnounceHolding, Effects
+from veil.placement.gate.claims import ReplicaClaim
 from veil.placement.local import Local
+from veil.placement.winner.endorsements import claim_of
 from veil.placement.winner.renewals import bound_of
 from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey
-from veil.wire.codec import sha256
-from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard, digest_of
+from veil.wire import compatibility
+from veil.wire.placement.holders import HELD_MAX, EndorsedHolding, Holding, HoldingHeard, digest_of, name_of
 from veil.wire.placement.rounds import Leaf
 
 NEVER_S = float("-inf")
@@ -25,6 +29,9 @@ class _Member:
 
     told: frozenset[bytes] | None = None
     """The proofs that it should have; None if it is to get the whole list."""
+    names: frozenset[bytes] = frozenset()
+    """The names of their claims. A new signature changes a name, and waits for the next cadence."""
+    reads_endorsements: bool = False
     sent_s: float = NEVER_S
     is_sure: bool = False
     """True if it has agreed to the last announcement."""
@@ -52,7 +59,7 @@ class Announcements:
         self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
         self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
         proofs = frozenset(binding.bound for binding in kept)
-        return [self._announce(peer, proofs) for peer, member in self._members.items() if self._is_due(member, proofs)]
+        return [self._announce(peer, kept) for peer, member in self._members.items() if self._is_due(member, proofs)]
 
     def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
         """A node that holds nothing says so until the member has heard it, or has surely counted it off."""
@@ -62,18 +69,28 @@ class Announcements:
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
         return (bool(proofs or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
 
-    def _announce(self, peer: PeerId, proofs: frozenset[bytes]) -> AnnounceHolding:
-        member = self._members[peer]
-        before = member.told or frozenset()
+    def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
+        member, reads_endorsements = self._members[peer], self.local.peer_has(peer, compatibility.ENDORSEMENTS)
+        claims: dict[bytes, ReplicaClaim] = {}
+        for binding in kept:
+            claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
+            claims[name_of(binding.bound, claim.endorsements)] = claim
+        is_whole = member.told is None or not kept or reads_endorsements != member.reads_endorsements
+        before = frozenset() if is_whole else member.names
+        added = [claims[name] for name in sorted(claims.keys() - before)]
         holding = Holding(
-            whole=member.told is None or not proofs,
-            added=tuple(bound_of(proof) for proof in sorted(proofs - before)),
-            dropped=tuple(sha256(proof) for proof in sorted(before - proofs)),
-            digest=digest_of(map(sha256, proofs)),
+            whole=is_whole,
+            added=tuple(claim.bound for claim in added),
+            dropped=tuple(sorted(before - claims.keys())),
+            digest=digest_of(claims),
             freed=tuple(member.freed),
             succeeded=tuple(member.succeeded),
         )
-        member.told, member.sent_s, member.is_sure, member.has_probed = proofs, self.local.now(), False, False
+        if reads_endorsements:
+            holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added))
+        member.told, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
+        member.reads_endorsements = reads_endorsements
+        member.sent_s, member.is_sure, member.has_probed = self.local.now(), False, False
         return AnnounceHolding(peer, holding, member.sent_s)
 
     def free(self, leaf: Leaf) -> None:

@@ -21,6 +21,7 @@ from dataclasses import dataclass, field, replace
 from veil.errors import WireInvalid
 from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
+from veil.placement.gate.claims import is_proven
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import key_of, leaf_is_appended, leaf_of
@@ -29,21 +30,25 @@ from veil.placement.ports import BindingTable, CapacityPort
 from veil.placement.rules.eligibility import anchored, anchored_in, runs_once
 from veil.placement.rules.groups import is_trial
 from veil.placement.rules.ranking import shard_of
+from veil.placement.settings import ANSWER_MAX_S
 from veil.placement.winner.announcements import Announcements
 from veil.placement.winner.dismissals import Dismissals
+from veil.placement.winner.endorsements import add_signature, claim_of
 from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, has_once, is_fenced
 from veil.placement.winner.opening import is_member, open_with
-from veil.placement.winner.renewals import ANSWER_MAX_S, RenewalSchedule, bound_of
+from veil.placement.winner.renewals import RenewalSchedule, bound_of
 from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.merkle import leaf_hash, proof_of, root_of
 from veil.wire.needs import HostPort
 from veil.wire.objects import Resources, SealedPart
+from veil.wire.peers.status import HeldRecords, StatusRecord
+from veil.wire.placement.endorsements import EndorsedLeaves
 from veil.wire.placement.holdings import HoldingsAnswer, ShardEnd
 from veil.wire.placement.renewals import RENEWALS_MAX
 from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, Open, RenewReply
-from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
@@ -81,7 +86,7 @@ class _Progress:
     hindrance: str = ""
     """Says why nobody has taken it over yet, as a coordinator last said."""
     keyless_since_s: float | None = None
-    """Since when only the key of a confidential template is missing."""
+    """Since when only the endorsements, or the key of a confidential template, are missing."""
     tenure: Tenure | None = None
     """How long this node may run it; None until it is bound."""
     is_retired: bool = False
@@ -302,8 +307,23 @@ class Holdings:
                 effects += self._look_at(key)
         return effects
 
+    def on_endorsed(self, sender: PeerId, endorsed: EndorsedLeaves) -> Effects:
+        """Takes a committee member's signatures. A replica starts once enough of them are in the journal."""
+        effects: Effects = []
+        for leaf, signature in endorsed.leaves:
+            binding = self._held.get(key := key_of(leaf))
+            if binding is None or not binding.bound:
+                continue
+            if (endorsements := add_signature(self.local, binding, sender, signature)) != binding.endorsements:
+                self._put(key, replace(binding, endorsements=endorsements))
+                if not self._is_proven(binding) and self._is_proven(self._held[key]):
+                    effects += [*self.renew_now(key), *self._look_at(key)]
+        return effects
+
+    def _is_proven(self, binding: Binding) -> bool:
+        return is_proven(self.local, claim_of(binding))
+
     def on_renew_reply(self, key: ReplicaKey, peer: PeerId, reply: RenewReply) -> Effects:
-        self._renewals.end_heard(key, peer)
         binding = self._held.get(key)
         if binding is None or not self._renewals.counts(binding, peer):
             return []
@@ -340,7 +360,9 @@ class Holdings:
         """
         sole_s, since_s = self._progress[binding.key].sole_s, self.announcements.guarded_since_s(binding.key)
         is_settled = sole_s is not None and sole_s >= since_s + self.local.settings.lease_s
-        return is_settled and self._is_kept(binding) and is_bound(self.local, bound_of(binding.bound))
+        return (
+            is_settled and self._is_kept(binding) and is_bound(self.local, bound_of(binding.bound)) and self._is_proven(binding)
+        )
 
     def _is_kept(self, binding: Binding) -> bool:
         """True if this node holds the replica and wants no other node to take it."""
@@ -405,10 +427,10 @@ class Holdings:
                 log.warning("stopping a replica: another node may run it by now, and no coordinator answers")
                 self.changed()
 
-    def told(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer:
+    def told(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
         """Returns what this node holds of shards that ``asker`` coordinates. Those of which it cannot tell yet are left out."""
         term, told = self.local.ranking.term(), list[ShardEnd]()
-        renewals: list[Signed] = []
+        records: list[StatusRecord] = []
         for end in ends:
             shard = Shard(end.shard)
             if asker not in self.local.ranking.coordinators(shard, term) or self._tails.of(shard).sequence < end.sequence:
@@ -416,13 +438,17 @@ class Holdings:
             held = {key: binding for key, binding in self._held.items() if shard_of(key.object_id) == shard}
             if any(not binding.bound and self._is_searched_for(key, shard) for key, binding in held.items()):
                 continue
-            mine = [self._renewals.message(binding) for binding in held.values() if binding.bound]
-            if len(renewals) + len(mine) <= RENEWALS_MAX:
+            if any(binding.bound and binding.state == "reserved" and not self._is_proven(binding) for binding in held.values()):
+                continue
+            mine = [self._renewals.record_for(asker, binding) for binding in held.values() if binding.bound]
+            if len(records) + len(mine) <= RENEWALS_MAX:
                 told.append(end)
-                renewals += mine
+                records += mine
                 for key in (key for key, binding in held.items() if not binding.bound):
                     self._progress[key].denied = True
-        return HoldingsAnswer(shards=tuple(told), renewals=tuple(renewals))
+        if self.local.peer_has(asker, compatibility.STATUS_RECORDS):
+            return HeldRecords(shards=tuple(told), records=tuple(records))
+        return HoldingsAnswer(shards=tuple(told), renewals=tuple(self.local.sign(record.report) for record in records))
 
     def _is_searched_for(self, key: ReplicaKey, shard: Shard) -> bool:
         """True if an append that this node has seen may have the leaf of a reservation."""
@@ -497,7 +523,7 @@ class Holdings:
             return []
         if not is_bound(self.local, bound, final=True):
             return self._want_template(key, binding)
-        if binding.template:
+        if binding.template and self._is_proven(binding):
             if not self._is_sole(progress):
                 return []
             news = self._tails.news(shard_of(key.object_id))
@@ -517,9 +543,9 @@ class Holdings:
         return progress.sole_s is not None and self.local.now() - progress.sole_s < self.local.settings.lease_s
 
     def _want_key(self, key: ReplicaKey, binding: Binding) -> Effects:
-        """A sealed template whose key does not come within a lease: its coordinator is gone, let another place it anew."""
+        """Gives the replica back if the template's key or the endorsements do not come within a lease."""
         progress, now = self._progress[key], self.local.now()
-        if progress.sealed is not None:
+        if progress.sealed is not None or binding.template:
             progress.keyless_since_s = now if progress.keyless_since_s is None else progress.keyless_since_s
             if now - progress.keyless_since_s > self.local.settings.lease_s:
                 return self._end(key, reasons.KEY_UNAVAILABLE)

@@ -2,26 +2,27 @@
 
 Renewals go to all ranks that may act for the shard, so that the rank that takes over has heard of the binding or will within a
 cadence. Only one of those ranks can end a binding, by its reply. All that a node holds is renewed at the same moment, so that
-one message can carry it (:mod:`veil.placement.renewal_batches`); each node has its own moment.
+one message can carry it (:mod:`veil.placement.status.batches`); each node has its own moment.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
+from msgspec.structs import replace
+
 from veil.placement import reasons
-from veil.placement.effects import AskRenewal, Effects
+from veil.placement.effects import Effects, SendStatus
+from veil.placement.gate.claims import is_proven
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import PROOFS_REMEMBERED
 from veil.placement.settings import SILENT_LEASES
+from veil.placement.winner.endorsements import claim_of
 from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey, Shard
+from veil.wire.peers.status import StatusDetails, StatusRecord
 from veil.wire.placement.rounds import AnyBound, InstanceStatus, Renew, read_bound
-from veil.wire.signed import Signed
-
-ANSWER_MAX_S = 2.0
-"""A renewal that was not answered by then is over; so an answer is of one that was sent no longer ago."""
 
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
@@ -34,7 +35,7 @@ def bound_of(encoded: bytes) -> AnyBound:
 class _End:
     """Holds what was said of a replica that does not run here any more, and to whom it still has to be said."""
 
-    message: Signed
+    record: StatusRecord
     unheard: set[PeerId]
     until_s: float
 
@@ -48,9 +49,11 @@ class RenewalSchedule:
         """The replicas of which a container may have started."""
         self.moving: frozenset[ReplicaKey] = frozenset()
         """What this node runs and wants to be rid of."""
+        self.details: Callable[[ReplicaKey], StatusDetails] = lambda key: StatusDetails()
+        """Returns what the agent has to add for home nodes."""
         self._status: dict[ReplicaKey, InstanceStatus] = {}
         self._due_s: dict[ReplicaKey, float] = {}
-        self._signed: dict[ReplicaKey, tuple[Renew, Signed]] = {}
+        self._records: dict[ReplicaKey, StatusRecord] = {}
         """What was last said of each replica: most renewals say the same again."""
         self._ends: dict[ReplicaKey, _End] = {}
         self._ends_due_s = 0.0
@@ -85,7 +88,7 @@ class RenewalSchedule:
         self.begun.discard(key)
         self._status.pop(key, None)
         self._due_s.pop(key, None)
-        self._signed.pop(key, None)
+        self._records.pop(key, None)
 
     def due(self, bindings: Iterable[Binding]) -> Effects:
         """Sends the renewals that are due, and repeats the ends that were not heard yet."""
@@ -101,17 +104,25 @@ class RenewalSchedule:
         key = binding.key
         self._ends.pop(key, None)  # it is here again
         self._due_s[key] = self._next_s()
-        message, shard = self.message(binding), Shard(bound_of(binding.bound).shard)
-        return [AskRenewal(peer, key, message) for peer in self._receivers(shard, key)]
+        record, shard = self._record(binding), Shard(bound_of(binding.bound).shard)
+        homes, public = self.local.view.homes(key.object_id), replace(record, details=None)
+        return [SendStatus(peer, key, record if peer in homes else public) for peer in self._receivers(shard, key)]
 
-    def message(self, binding: Binding) -> Signed:
-        """Returns the signed Renew of a binding as it is now."""
-        key = binding.key
-        moving = key in self.moving and binding.state == "bound"
-        renew = Renew(bound=bound_of(binding.bound), status=self._status_of(binding), moving=moving)
-        if key not in self._signed or self._signed[key][0] != renew:
-            self._signed[key] = renew, self.local.sign(renew)
-        return self._signed[key][1]
+    def record_for(self, peer: PeerId, binding: Binding) -> StatusRecord:
+        """Returns as much of a binding's present record as ``peer`` may read."""
+        record = self._record(binding)
+        return record if peer in self.local.view.homes(binding.object_id) else replace(record, details=None)
+
+    def _record(self, binding: Binding) -> StatusRecord:
+        """Returns the binding's record, which keeps its number while nothing changes."""
+        key, claim = binding.key, claim_of(binding)
+        renew = Renew(bound=claim.bound, status=self._status_of(binding), moving=key in self.moving and binding.state == "bound")
+        details = StatusDetails() if binding.state == "reserved" else self.details(key)
+        last = self._records.get(key)
+        if last is None or (last.report, last.endorsements, last.details) != (renew, claim.endorsements, details):
+            number = self.local.next_record_number()
+            self._records[key] = StatusRecord(number=number, report=renew, endorsements=claim.endorsements, details=details)
+        return self._records[key]
 
     def _next_s(self) -> float:
         """Returns this node's next moment, at most a cadence from now."""
@@ -124,15 +135,16 @@ class RenewalSchedule:
         """Reports that a replica runs here no more, until every receiver has answered or counts its lease as over."""
         key, bound, now = binding.key, bound_of(binding.bound), self.local.now()
         stopped = InstanceStatus(phase="Terminating", reason=reasons.STOPPED, observed_s=self.local.wall_s())
-        message = self.local.sign(Renew(bound=bound, status=stopped))
+        number, endorsements = self.local.next_record_number(), claim_of(binding).endorsements
+        record = StatusRecord(number=number, report=Renew(bound=bound, status=stopped), endorsements=endorsements)
         receivers = self._receivers(Shard(bound.shard), key)
-        self._ends[key] = _End(message, set(receivers), now + SILENT_LEASES * self.local.settings.lease_s)
+        self._ends[key] = _End(record, set(receivers), now + SILENT_LEASES * self.local.settings.lease_s)
         self._ends_due_s = self._next_s()
-        return [AskRenewal(peer, key, message) for peer in receivers]
+        return [SendStatus(peer, key, record) for peer in receivers]
 
-    def end_heard(self, key: ReplicaKey, peer: PeerId) -> None:
-        """Notes that ``peer`` has answered the report of an end."""
-        if (end := self._ends.get(key)) is not None:
+    def end_heard(self, key: ReplicaKey, peer: PeerId, number: int) -> None:
+        """Notes that ``peer`` has answered the record with that number, which may be that of an end."""
+        if (end := self._ends.get(key)) is not None and end.record.number == number:
             end.unheard.discard(peer)
             if not end.unheard:
                 del self._ends[key]
@@ -142,7 +154,7 @@ class RenewalSchedule:
             return []
         self._ends_due_s = self._next_s()
         self._ends = {key: end for key, end in self._ends.items() if now < end.until_s}
-        return [AskRenewal(peer, key, end.message) for key, end in self._ends.items() for peer in sorted(end.unheard)]
+        return [SendStatus(peer, key, end.record) for key, end in self._ends.items() for peer in sorted(end.unheard)]
 
     # who and what
 
@@ -159,7 +171,7 @@ class RenewalSchedule:
             return self._status.get(binding.key) or InstanceStatus(phase="Terminating", reason=reasons.SUPERSEDED)
         if binding.state == "reserved":
             reason = reasons.WAITING_FOR_KEY
-            if binding.template:
+            if binding.template and is_proven(self.local, claim_of(binding)):
                 final = is_bound(self.local, bound_of(binding.bound), final=True)
                 reason = reasons.WAITING_FOR_HOLDER if final else reasons.WAITING_FOR_FINALITY
             return InstanceStatus(phase="Pending", reason=reason, observed_s=self.local.wall_s())

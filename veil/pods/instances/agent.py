@@ -29,6 +29,7 @@ from veil.pods.instances.workloads import InstanceWorkloads
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Clock, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
+from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import InstanceStatus
 from veil.work_queue import RetryPauses, WorkQueue
 
@@ -141,6 +142,10 @@ class PodAgent:
     def containers(self, key: ReplicaKey) -> tuple[ContainerReport, ...]:
         """Returns none: an Instance outlives its pods, and its record counts the restarts of all containers together."""
         return ()
+
+    def details(self, key: ReplicaKey) -> StatusDetails:
+        """Returns the part of an Instance's status that only its home nodes get."""
+        return self._assignments.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""

@@ -35,6 +35,8 @@ class Binding:
     expires_s: int
     workload: str
     namespace: str
+    endorsements: bytes = b""
+    """The encoded Endorsements of the leaf; empty for none."""
 
     @property
     def key(self) -> ReplicaKey:
@@ -62,7 +64,7 @@ class Bindings:
     def put(self, binding: Binding) -> None:
         """Insert or replace."""
         with unsynced(self._database) if self._blocks else nullcontext(), transaction(self._database) as database:
-            database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(binding))
+            database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(binding))
         self._needs_sync = self._blocks > 0
 
     def get(self, object_id: ObjectId, generation: int, replica: int) -> Binding | None:
@@ -83,8 +85,8 @@ class Bindings:
         wipe(self._database)
 
 
-def _from(row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, bytes, bytes, int, str, str]) -> Binding:
-    object_id, generation, replica, state, bound, leaf, resources, template, expires_s, workload, namespace = row
+def _from(row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, bytes, bytes, int, str, str, bytes]) -> Binding:
+    object_id, generation, replica, state, bound, leaf, resources, template, expires_s, workload, namespace, endorsements = row
     return Binding(
         object_id=object_id,
         generation=generation,
@@ -97,4 +99,5 @@ def _from(row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, byte
         expires_s=expires_s,
         workload=workload,
         namespace=namespace,
+        endorsements=endorsements,
     )

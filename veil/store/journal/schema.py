@@ -69,4 +69,5 @@ MIGRATIONS = (
         namespace TEXT, task TEXT, replica INTEGER, object BLOB NOT NULL, PRIMARY KEY (namespace, task, replica));
     CREATE TABLE hosted_tasks (instance TEXT PRIMARY KEY, record BLOB NOT NULL);
     """,
+    "ALTER TABLE bindings ADD COLUMN endorsements BLOB NOT NULL DEFAULT x'';",
 )

@@ -7,11 +7,17 @@ from msgspec import Meta
 
 from veil.types import Digest
 from veil.wire.codec import Message, sha256
+from veil.wire.placement.endorsements import Endorsements
 from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, AnyBound, Index, Leaf, Replicas
 from veil.wire.scalars import Bytes16, Bytes32
 
 HELD_MAX = 4096
 """How many replicas of one node a member keeps track of: about 3 MB."""
+
+
+def name_of(proof: bytes, endorsements: Endorsements) -> Digest:
+    """Returns the name of an announced claim: the SHA-256 of its encoded proof and its signatures."""
+    return sha256(proof + b"".join(signature for _, signature in endorsements.signatures))
 
 
 def digest_of(names: Iterable[bytes]) -> Digest:
@@ -20,10 +26,7 @@ def digest_of(names: Iterable[bytes]) -> Digest:
 
 
 class Holding(Message, frozen=True, tag="veil/holding.1"):
-    """A node tells a committee member what it holds, as the difference to what it told that member before.
-
-    A proof is named by the SHA-256 of its encoding.
-    """
+    """A node tells a committee member what it holds, as the difference to what it told that member before."""
 
     whole: bool
     """True if ``added`` replaces all that was told before."""
@@ -35,6 +38,13 @@ class Holding(Message, frozen=True, tag="veil/holding.1"):
     """Its former replicas that run at most once, and may be placed again all the same."""
     succeeded: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
     """Its replicas that run at most once, and have just succeeded."""
+
+
+class EndorsedHolding(Holding, frozen=True, tag="veil/holding.2"):
+    """Adds the signatures that the node has, and asks for the member's own where that is missing."""
+
+    endorsements: Annotated[tuple[Endorsements, ...], Meta(max_length=HELD_MAX)] = ()
+    """One item for each of ``added``."""
 
 
 class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):

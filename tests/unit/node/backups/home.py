@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.holders import admitted_with_data
 from tests.unit.node.world import SeededRandom
 from veil.api.backups import record_rules
 from veil.errors import MeshUnavailable, VeilError
@@ -26,6 +27,7 @@ from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSuper
 from veil.node.backups.work import access_of
 from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import lacking_claims
+from veil.placement.holder import DataHolder
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
 from veil.wire import compatibility
@@ -33,7 +35,7 @@ from veil.wire.claims import ClaimAddress
 from veil.wire.codec import encode
 from veil.wire.peers.backups import BACKUP, BackupAnswer, BackupOrder, ListedCopy
 from veil.wire.presence import Presence, knows
-from veil.wire.steering import place_of
+from veil.wire.steering import is_at, place_of
 
 OLD_IDENTITY = Identity.generate()
 HOME, OLD, NEW = Identity.generate().peer_id, OLD_IDENTITY.peer_id, Identity.generate().peer_id
@@ -77,6 +79,7 @@ class BackupHome:
             peer: BackupJobs(cast(Any, self), self.clock, self._worker(peer), has_replaced=lambda _, job: job in self.replaced)
             for peer in NAMES
         }
+        self.excluded: set[PeerId] = set()
         self.restart()
         data = {"RESTIC_REPOSITORY": "/copies", "RESTIC_PASSWORD": KEY}
         self.put("Secret", "veil-backup", {"data": {key: base64.b64encode(text.encode()).decode() for key, text in data.items()}})
@@ -85,7 +88,13 @@ class BackupHome:
         """Makes the supervision anew: it knows only what is on the chain."""
         store, clock, random = self.store, self.clock, SeededRandom()
         errands = Errands(
-            store, cast(Any, self), random, access_of=access_of, here=self._jobs[HOME].serve, name_of=NAMES.__getitem__
+            store,
+            cast(Any, self),
+            random,
+            access_of=access_of,
+            holder_at=self._holder_at,
+            here=self._jobs[HOME].serve,
+            name_of=NAMES.__getitem__,
         )
         random.bytes(len(self.orders))
         ledger = BackupLedger(store, self.apply, is_newest=lambda obj: not self.lags)
@@ -96,6 +105,9 @@ class BackupHome:
             acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version, tidy=tidy
         )
         self.backups = BackupSupervision(store, clock, standing, errands, ledger, Restores(store, errands, ledger, clock, random))
+
+    def _holder_at(self, place: str, namespace: str, name: str) -> DataHolder | None:
+        return next((admitted_with_data(peer) for peer in NAMES.keys() - self.excluded if is_at(place, peer)), None)
 
     def _worker(self, peer: PeerId) -> Any:
         async def carry_out(sender: PeerId, order: BackupOrder, tell: Callable[[str], None]) -> BackupAnswer:

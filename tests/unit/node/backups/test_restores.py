@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from tests.unit.node.backups.home import AT_NEW, AT_OLD, NEW, OLD, BackupHome, copied, naming
 from veil.cli.diagnosis.backup_notes import backup_notes
-from veil.errors import Conflict, InvalidInput, NotFound, Refused
+from veil.errors import Conflict, InvalidInput, NotFound, Refused, RestoreNeedsConfirmation
 from veil.identity import peer_id_text
 from veil.manifest.claims import terminating
 from veil.manifest.kubernetes.volume_claims import KIND
@@ -28,6 +28,22 @@ async def test_a_node_that_lives_keeps_the_claim() -> None:
     await home.run(20)
     assert (home.done("restore"), home.held_at_restore, home.steering()) == (["old"], [(0,)], AT_OLD)
     assert home.status()["restore"]["phase"] == "Restored"
+
+
+async def test_an_excluded_node_gets_no_order_and_loses_the_claim_only_with_consent() -> None:
+    home = await copied()
+    home.excluded.add(OLD)
+    await home.skip(86400)
+    assert home.done("copy") == ["old"]
+    assert "outside the organisations" in str(home.status())
+    with pytest.raises(RestoreNeedsConfirmation, match="outside the organisations"):
+        await home.backups.restore("default", "files", "")
+    await home.backups.restore("default", "files", "", confirmed=True)
+    await home.run(20)
+    home.bind("files", NEW)
+    await home.run(20)
+    assert home.done("restore") == ["new"]
+    assert "old" not in home.done("list")
 
 
 async def test_claims_leave_a_lost_node_together_also_if_the_home_node_restarts() -> None:

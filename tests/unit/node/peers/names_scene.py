@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.holders import admitted
 from tests.doubles.mesh.network import FakeMesh
 from tests.unit.node.world import HELLO, World
 from veil.identity import Identity
@@ -14,7 +15,7 @@ from veil.node.peers.services import ServiceDirectory
 from veil.services.state import CarrierState, ServedInstance, StateFile
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.objects import ObjectStore
-from veil.types import Generation, Obj, PeerId
+from veil.types import Obj, PeerId
 from veil.wire.objects import object_id
 from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 
@@ -54,7 +55,7 @@ class Scene:
             LocalMember(identity, self.world.chain.cluster, mesh, self.world.projection, LoopClock()),
             access=self.world.view.access,
             store=store,
-            reports=reports,
+            holders=reports.holders,
             carrier=running,
             reachability=self.reachability[name],
         )
@@ -79,7 +80,7 @@ class Scene:
         fields = {"object_id": HELLO, "generation": 1, "replica": replica, "epoch": 1, "checked": True}
         leaf = Leaf(salt=bytes(32), round=bytes(16), transcript=bytes(32), peer=peer, **fields)
         bound = Bound(leaf=leaf, shard=0, sequence=1, root=bytes(32), proof=())
-        self.reports.report(HELLO, Generation(1), replica, status, bound)
+        self.reports.report_held(admitted(bound), status)
 
     def put(self, kind: str, name: str, spec: Obj) -> None:
         self.world.store.put({"kind": kind, "metadata": {"namespace": "default", "name": name}, "spec": spec})

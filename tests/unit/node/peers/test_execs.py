@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.holders import ShownHolders
 from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, SeededRandom, World
 from veil.errors import ContainerFailed, Forbidden, NotFound, VeilError
@@ -58,6 +59,7 @@ class Speaking:
             mesh=mesh,
             sessions=agent,  # type: ignore[arg-type]
             access=self.world.view.access,
+            holders=ShownHolders(),
             random=SeededRandom(),
             note=lambda peer, key, what, user: self.users.append(user),
         )

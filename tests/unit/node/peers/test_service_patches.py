@@ -91,7 +91,7 @@ async def change(scene: Scene, dice: Random) -> None:
             for kind, called in dice.sample([("Service", name), ("NetworkPolicy", name), ("Workload", f"{name}-too")], 2):
                 world.store.delete(kind, "default", called)
         case 7:  # the home node restarts
-            scene.home._names = KnownNames(world.store, world.projection, scene.reports, LoopClock())
+            scene.home._names = KnownNames(world.store, world.projection, scene.reports.holders, LoopClock())
         case 8:  # another node asks
             scene.home._names.patch(SPACE, b"")
     await asyncio.sleep(dice.choice([0, LISTED_S]))

@@ -45,6 +45,7 @@ class Site:
         self.reader = ChainReader(self.store, world.projection, self.contents, self.mesh)
         self.reports = InstanceReports(self.store, world.projection, LoopClock())
         self.pokes, self.coordinates = 0, False
+        self.heard: set[PeerId] = set()
         self.viewing = Viewing(
             mesh=self.mesh,
             projection=world.projection,
@@ -52,6 +53,7 @@ class Site:
             contents=self.contents,
             reports=self.reports,
             coordinates=lambda _: self.coordinates,
+            hears=lambda holder, key: holder in self.heard,
             on_keys=self._poked,
         )
 
@@ -192,6 +194,7 @@ async def test_a_home_node_that_lags_does_not_bring_back_what_its_winner_has_end
     scene.grant(Right.VIEW)
     scene.home.reports.report(HELLO, FIRST, 0, RUNNING, bound(scene.home.identity.peer_id))
     await scene.far.look()
+    scene.far.heard.add(scene.home.identity.peer_id)
     scene.far.reports.gone(HELLO, FIRST, 0)
     for status in (InstanceStatus(phase="Pending"), RUNNING):
         scene.home.reports.report(HELLO, FIRST, 1, status, None)

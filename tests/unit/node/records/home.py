@@ -8,6 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.holders import ShownHolders
 from tests.unit.objects.world import Node, World, cluster
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import WAITING_FOR_CLAIM
@@ -87,7 +88,10 @@ class Home:
         )
         self.verbs = Verbs(node.store, self.writer, LoopClock(), SystemRandom())
         self.plain = Verbs(node.store, node.writer, LoopClock(), SystemRandom())  # type: ignore[arg-type]
-        self.places = ClaimPlaces(node.store, projection, self.writer, acts=lambda of: True, is_down=self.down.__contains__)
+        self.holders = ShownHolders()
+        self.places = ClaimPlaces(
+            node.store, projection, self.writer, self.holders, acts=lambda of: True, is_down=self.down.__contains__
+        )
         self.endings = ClaimEndings(node.store, projection, self.writer, acts=lambda of: True)
 
     async def read(self) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 from tests.doubles.api import FakeWriter
 from tests.doubles.clocks import LoopClock
+from tests.doubles.holders import ShownHolders, any_bound
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from tests.unit.agent.host import SeededRandom
 from veil.agent.agent import Agent, AgentSetup
@@ -31,6 +32,7 @@ from veil.node.tasks.sizing import PoolSizing
 from veil.node.tasks.writer import TaskWriter
 from veil.objects.canonical import Admitted
 from veil.objects.split import without_figures
+from veil.placement.log.leaves import hash_of
 from veil.rollout.instance import new_instance
 from veil.rollout.names import TEMPLATE_GENERATION
 from veil.store.journal import Journal
@@ -116,6 +118,7 @@ class PoolWorld:
         self.directory, self.random, self.journal, self.chain = directory, SeededRandom(), journal_in(directory), FakeWriter()
         self.hosts: dict[PeerId, SlotHost] = {}
         self.homes, self.life, self.has_pools = [HOME], "first", True
+        self.holders = ShownHolders()
         self.questions: list[bytes] = []
         self.after_answer: Callable[[], None] = lambda: None
         self.start([{"kind": "Namespace", "metadata": {"name": "default"}, "spec": {}}])
@@ -128,6 +131,7 @@ class PoolWorld:
         home = TaskHome(
             table=self.journal.task_objects,
             store=self.store,
+            holders=self.holders,
             clock=LoopClock(),
             random=self.random,
             ask=self._ask,
@@ -188,7 +192,7 @@ class PoolWorld:
             without_figures(pool["spec"]["template"]),
         )
         host.held[key] = DesiredInstance(key=key, namespace="default", workload="pool", spec=template, resources=size)
-        host.leaves[key], self.hosts[host.peer] = self.random.bytes(32), host
+        host.leaves[key], self.hosts[host.peer] = hash_of(any_bound(host.peer).leaf), host
         await host.start()
         where = {"node": host.directory.name, "peer": peer_id_text(host.peer), "placement": {"leaf": host.leaves[key].hex()}}
         self.store.put(new_instance(pool, 1, number) | {"status": {"phase": "Running", "ready": True, **where}})

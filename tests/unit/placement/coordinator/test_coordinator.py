@@ -9,10 +9,9 @@ from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, Memor
 from veil.placement import reasons
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.core import Core
-from veil.placement.effects import Send
+from veil.placement.effects import SendStatus
 from veil.placement.ports import Asker, WantedReplica
 from veil.placement.settings import DISPUTES_MAX
-from veil.wire.codec import encode
 from veil.wire.objects import object_id
 from veil.wire.placement.rounds import Exclusion, Exclusions, Inputs, Withheld
 from veil.wire.signed import open_signed
@@ -137,10 +136,10 @@ def test_a_home_node_hears_why_a_replica_waits(table):
     core.local.epoch = None
     core.coordinator.set_wanted(wanted(table)[:1])
     table.clock.time_s += core.local.settings.gather_s
-    told = [effect for effect in core.look_again() if isinstance(effect, Send) and effect.protocol == "pending/1"]
-    assert [effect.peer for effect in told] == [home]
+    told = [effect for effect in core.look_again() if isinstance(effect, SendStatus)]
+    assert {effect.peer for effect in told} == {home}
     at_home, reports = core_of(table, table.last_rank)
-    at_home.receive_pending(core.local.peer, encode(told[0].message))
+    at_home.receive_status(core.local.peer, [told[0].record])
     assert reports.history == [reasons.EPOCH_MISSING]
 
 

@@ -8,7 +8,7 @@ import pytest
 from tests.unit.placement.audit_scene import Scene, lies
 from tests.unit.placement.committee.key_requests import decided, key_share
 from tests.unit.placement.simulator.cluster import Cluster
-from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal
+from tests.unit.placement.simulator.doubles import MemoryJournal
 from tests.unit.placement.simulator.table import Table, body_of
 from tests.unit.placement.winner.winning_node import KEEP, Winner
 from veil.errors import StorageUnavailable
@@ -18,7 +18,7 @@ from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.signatures import Countersignatures
-from veil.placement.effects import AskRenewal
+from veil.placement.effects import SendStatus
 from veil.placement.log.bindings import SIGNED_TERMS, is_bound, rank_of
 from veil.placement.log.leaves import make_bound
 from veil.placement.rules.ranking import shard_of
@@ -38,7 +38,6 @@ from veil.wire.placement.rounds import (
     Renew,
     transcript_root,
 )
-from veil.wire.signed import open_signed
 
 
 @pytest.fixture(autouse=True)
@@ -388,7 +387,7 @@ def winner(table):
 def renewed(winner, key):
     """What it says that binds it."""
     (binding,) = [one for one in winner.holdings.bindings() if one.key == key]
-    return open_signed(winner.renewals.message(binding), CLUSTER, Renew).bound
+    return winner.renewals.record_for(winner.coordinator, binding).report.bound
 
 
 def test_it_runs_as_soon_as_two_coordinators_have_signed(table, winner):
@@ -405,10 +404,10 @@ def test_it_says_what_binds_it_to_whoever_asks(table, winner):
     winner.offer()
     signed = countersigned(table, winner.leaf())
     renewed = winner.holdings.on_bound(winner.coordinator, signed)
-    peers = {effect.peer for effect in renewed if isinstance(effect, AskRenewal)}
+    peers = {effect.peer for effect in renewed if isinstance(effect, SendStatus)}
     assert {table.peers[rank] for rank in table.ranks[:3]} <= peers
-    (told,) = winner.holdings.told(winner.coordinator, [ShardEnd(shard=table.shard, sequence=0)]).renewals
-    assert open_signed(told, CLUSTER, Renew).bound == signed
+    (told,) = winner.holdings.told(winner.coordinator, [ShardEnd(shard=table.shard, sequence=0)]).records
+    assert told.report.bound == signed
 
 
 def test_who_said_that_it_holds_nothing_is_bound_by_the_log_alone(table, winner):

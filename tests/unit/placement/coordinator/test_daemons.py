@@ -37,7 +37,7 @@ class DaemonWorld(ApartWorld):
     silent = None
     """The number of a node from which nothing gets out."""
 
-    def __init__(self, least=compatibility.FIRST_HAND.since):
+    def __init__(self, least=compatibility.ENDORSEMENTS.since):
         self.numbers, self.spec = set(), {"everyNode": True}
         daemons = DaemonSet("web", NODES, SMALL, [identity_of(number).peer_id for number in range(MEMBERS)], 2)
         super().__init__("a" * NODES, daemons, settings=SETTINGS, least=least)

@@ -81,7 +81,8 @@ def test_a_fourth_replica_waits_for_a_fourth_organisation_and_asks_nobody(world_
     world.placed()
     before = len(world.asked)
     world.scale(4)
-    assert (sum(world.placed()), world.waiting, len(world.asked)) == (3, {reasons.NO_PLACE_APART}, before)
+    held = world.placed(8.0)  # past the change of term, at which the next coordinator listens for a moment
+    assert (sum(held), world.waiting, len(world.asked)) == (3, {reasons.NO_PLACE_APART}, before)
 
 
 @pytest.mark.parametrize("replicas", [7, 40])

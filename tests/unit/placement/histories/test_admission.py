@@ -33,9 +33,7 @@ def _cheap(monkeypatch):
 class BurstWorld(LoadWorld):
     """Far more workloads come at once than the committee decides in the time. ``slow`` has a factor for some members."""
 
-    def __init__(
-        self, evaluation_s, *, coordinators=8, workloads=40, slow=None, least=compatibility.ROUND_ADMISSION.since, **more
-    ):
+    def __init__(self, evaluation_s, *, coordinators=8, workloads=40, slow=None, least=compatibility.ENDORSEMENTS.since, **more):
         self.opened, self.slow = set(), slow or {}
         some = {"faults": NoFaults(), "settings": SETTINGS, "least": least, "sealed": True, "hourly": True}
         super().__init__(SEED, evaluation_s=evaluation_s, arrivals=[1.0] * workloads, coordinators=coordinators, **some, **more)

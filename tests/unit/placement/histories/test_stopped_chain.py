@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.simulation, pytest.mark.long]
 @pytest.mark.parametrize("nodes", [2, 3])
 def test_survivors_run_on_through_a_restart_and_return_after_days_without_power(nodes, monkeypatch):
     use_cheap_signatures(monkeypatch)
-    founded = {"sealed": True, "confidential": True, "least": compatibility.FIRST_HAND.since}
+    founded = {"sealed": True, "confidential": True, "least": compatibility.ENDORSEMENTS.since}
     world, survivor = settled(nodes=nodes, committee=nodes, threshold=2, replicas=(2, 2, 2, 2), **founded)
     dead = (survivor + 1) % nodes
     world.chain.mine = lambda: None

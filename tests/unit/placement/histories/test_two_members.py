@@ -9,7 +9,7 @@ from veil.wire import compatibility
 
 pytestmark = pytest.mark.simulation
 
-TWO = {"committee": 2, "threshold": 2, "sealed": True, "confidential": True, "least": compatibility.FIRST_HAND.since}
+TWO = {"committee": 2, "threshold": 2, "sealed": True, "confidential": True, "least": compatibility.ENDORSEMENTS.since}
 
 
 @pytest.fixture(autouse=True)

@@ -5,13 +5,14 @@ from msgspec.structs import replace
 from tests.unit.placement.histories.mark_liars import claims_the_best, claims_the_worst, on_sending
 from tests.unit.placement.simulator.invariants import opened_of, request_of
 from veil.placement import reasons
-from veil.placement.effects import AskRenewal
+from veil.placement.effects import SendStatus
 from veil.placement.log.leaves import make_bound
 from veil.placement.log.takeovers import read_takeover
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
+from veil.wire.peers.status import StatusRecord
 from veil.wire.placement.rounds import InstanceStatus, Leaf, Offer, Renew, RenewReply
 from veil.wire.placement.takeovers import Takeover, TakeoverKeyRequest
 
@@ -50,9 +51,11 @@ def appends_a_leaf(world, workload):
 
 def renews(world, bound, reason=""):
     local, key = world.liar.core.local, ReplicaKey(bound.leaf.object_id, 1, 0)
-    renew = local.sign(Renew(bound=bound, status=InstanceStatus(phase="Running", reason=reason)))
+    renew = StatusRecord(
+        number=local.next_record_number(), report=Renew(bound=bound, status=InstanceStatus(phase="Running", reason=reason))
+    )
     world.perform(
-        world.liar, [AskRenewal(peer, key, renew) for peer in local.ranking.coordinators(bound.shard, local.ranking.term())]
+        world.liar, [SendStatus(peer, key, renew) for peer in local.ranking.coordinators(bound.shard, local.ranking.term())]
     )
 
 

@@ -51,7 +51,7 @@ def does_not_reach_the_coordinator(node):
 
 def placed(alter, *, sealed=True, **more):
     """Returns the world, the seconds until its confidential replica ran, and whether the decision was checked."""
-    some = {"faults": NoFaults(), "quiet_at": 0, "settings": SETTINGS, "least": compatibility.FIRST_HAND.since, "hourly": True}
+    some = {"faults": NoFaults(), "quiet_at": 0, "settings": SETTINGS, "least": compatibility.ENDORSEMENTS.since, "hourly": True}
     world = World(1, replicas=(1,), confidential=True, sealed=sealed, customise=at([SILENT], alter), **some, **more)
     assert not world.nodes[SILENT].core.coordinator.shards.is_acting(shard_of(world.workloads[0].id))
     while not world.holders(world.keys[0]) and world.now - world.began < 2 * PLACED_WITHIN_S:

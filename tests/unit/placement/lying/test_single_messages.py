@@ -7,7 +7,7 @@ from msgspec import structs
 
 from tests.unit.placement.committee.key_requests import told_of_nothing
 from tests.unit.placement.lying.held import announce, bound_to
-from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, MemorySingleRuns
+from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, MemorySingleRuns, Reports
 from tests.unit.placement.simulator.drawn import DrawnTable
 from tests.unit.placement.simulator.table import Asked, Table, body_of
 from tests.unit.placement.winner.winning_node import Winner, bound_winner
@@ -53,7 +53,7 @@ def test_a_quorum_names_no_member_that_cannot_exist(table, member):
 
 
 def test_a_fault_of_one_role_does_not_silence_the_others(table):
-    core, faults = Core(table.local(0), MemoryJournal(), table.capacity(), None, MemoryPads()), []
+    core, faults = Core(table.local(0), MemoryJournal(), table.capacity(), Reports(), MemoryPads()), []
     core.member.look_again = lambda: [][0]
     core.holdings.announcements.due([])
     core.holdings.announcements.on_probe(table.peers[1])

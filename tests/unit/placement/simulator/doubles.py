@@ -19,6 +19,7 @@ from veil.manifest.machine_needs import needs_of
 from veil.objects.sealing import EpochKeys, demand_of, share_key
 from veil.placement import messages
 from veil.placement.coordinator import openings
+from veil.placement.log.leaves import hash_of
 from veil.placement.ports import Asker, EpochParts
 from veil.store.journal.rounds import is_one_more
 from veil.store.rows import LogRow, NodeRow, NodeRows, ObjectRow
@@ -275,10 +276,21 @@ class SimpleCapacity:
 class Reports:
     def __init__(self):
         self.shown, self.ended, self.history = {}, [], []
+        self.holders, self.details = {}, {}
 
-    def report(self, object_id, generation, replica, status, bound):
+    def report(self, object_id, generation, replica, status, bound=None):
         self.shown[object_id, generation, replica] = (status, bound)
         self.history.append(status.reason)
+
+    def report_held(self, holder, status, details):
+        self.holders[holder.key], self.details[holder.key] = holder.peer, details
+        self.report(*holder.key, status, holder.bound)
+
+    def unheld(self, key, *, is_revoked):
+        self.holders.pop(key, None)
+
+    def shown_leaves(self):
+        return {key: hash_of(bound.leaf) for key, (_, bound) in self.shown.items() if bound is not None}
 
     def gone(self, object_id, generation, replica):
         self.ended.append((object_id, generation, replica))

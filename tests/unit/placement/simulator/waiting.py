@@ -43,7 +43,7 @@ class WaitingWorld(FencedWorld):
         some = {
             "hourly": True,
             "sealed": True,
-            "least": compatibility.FIRST_HAND.since,
+            "least": compatibility.ENDORSEMENTS.since,
             "block_s": 4.0,
             "evaluation_s": (0.05, 0.1),
         }

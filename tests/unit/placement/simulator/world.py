@@ -19,7 +19,6 @@ from veil.placement.effects import (
     Append,
     AskHoldings,
     AskPads,
-    AskRenewal,
     CheckPads,
     Evaluate,
     FetchContent,
@@ -27,6 +26,7 @@ from veil.placement.effects import (
     MakePads,
     ProbePeer,
     Send,
+    SendStatus,
     TakeTurn,
 )
 from veil.placement.ports import WantedReplica
@@ -80,9 +80,11 @@ class World:
         self.least = (
             least
             if least is not None
-            else [(0, 0, 0), compatibility.DRAWS.since, (0, 0, 0), compatibility.FIRST_HAND.since][seed % 4]
+            else [(0, 0, 0), compatibility.DRAWS.since, compatibility.FIRST_HAND.since, compatibility.ENDORSEMENTS.since][
+                seed % 4
+            ]
         )
-        """What the cluster's policy names: in every other history coordinators choose nothing."""
+        """What the cluster's policy names: each set of rules has one history in four."""
         self.sealed = sealed if sealed is not None else seed % 3 != 2
         """Whether the key epoch seals its marks: it does in two histories of three."""
         self.seed = seed
@@ -315,7 +317,7 @@ class World:
                 case Send():
                     self.watch.sent(node, effect)
                     self.send(node, effect.peer, encode(effect.message), effect.protocol, self.now + effect.deadline_s)
-                case AskRenewal():
+                case SendStatus():
                     self.ask(node, effect)
                 case AskHoldings():
                     self.ask_holdings(node, effect)
@@ -388,7 +390,7 @@ class World:
         if receiver is not node and (self.chance(self.faults.lose) or receiver.core is None):
             return
         delay = 0.0 if receiver is node else self.travel_s()
-        self.after(delay, self.renew, receiver, node, node.life, effect, self.now)
+        self.after(delay, self.renew, receiver, node, node.life, effect, node.core.acknowledged.entry_of(effect), self.now)
 
     def ask_holdings(self, node, effect):
         receiver = self.by_peer[effect.peer]
@@ -427,9 +429,10 @@ class World:
             if is_answered:
                 node.core.probes.on_answer(receiver.peer)
             return
-        heard = receiver.core.holders.on_holding(node.peer, effect.holding)
+        heard, effects = receiver.core.on_holding(node.peer, effect.holding)
         if is_answered:
             node.core.holdings.announcements.on_heard(effect, heard)
+        self.perform(receiver, effects)
 
     def make_pads(self, node, life, effect):
         if node.core is not None and node.life == life:
@@ -461,21 +464,21 @@ class World:
             pads = None
         self.perform(node, node.core.on_pads_checked(effect.maker, effect.batch, pads))
 
-    def renew(self, receiver, node, life, effect, sent):
+    def renew(self, receiver, node, life, effect, entry, sent):
         if receiver.core is None:
             return
-        reply, effects = receiver.core.receive_renewal(node.peer, encode(effect.message))
+        (ack,), effects = receiver.core.receive_status(node.peer, [entry])
         self.perform(receiver, effects)
         if not self.chance(self.faults.lose):
-            self.after(0.01, self.answer, receiver.peer, node, life, effect, reply, sent)
+            self.after(0.01, self.answer, node, life, effect, ack, sent)
 
-    def answer(self, peer, node, life, effect, reply, sent):
+    def answer(self, node, life, effect, ack, sent):
         if node.core is None or node.life != life:
             return
-        if reply.keep and reply.informed:
+        if ack.reply is not None and ack.reply.keep and ack.reply.informed:
             self.moved = True
             node.confirmed[effect.key] = max(sent, node.confirmed.get(effect.key, 0))
-        self.perform(node, node.core.on_renew_reply(effect.key, peer, reply))
+        self.perform(node, node.core.on_ack(effect, ack))
 
     def evaluate(self, node, life, effect):
         if node.core is None or node.life != life:

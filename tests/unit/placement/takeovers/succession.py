@@ -29,7 +29,7 @@ HOME = 0
 class SuccessionWorld(FencedWorld):
     """``phases`` has what agents last said of each wanted replica. Those of a Job succeed when they have run for a second."""
 
-    def __init__(self, seed=1, *, capacity=ROOMY, least=compatibility.TAKEOVERS.since, **more):
+    def __init__(self, seed=1, *, capacity=ROOMY, least=compatibility.ENDORSEMENTS.since, **more):
         self.desired, self.phases, self.since_s, self.ready = {}, {}, {}, True
         self.rows = {}
         self.said, self.takeovers = [], {}

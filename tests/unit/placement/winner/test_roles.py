@@ -17,7 +17,7 @@ from veil.fhe.encoding import default_encoding
 from veil.objects.sealing import EpochKeys, Homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.placement import reasons
-from veil.placement.effects import AskRenewal, Send
+from veil.placement.effects import Send, SendStatus
 from veil.placement.log.leaves import make_bound
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.policies import Traits
@@ -388,15 +388,18 @@ def test_renewals_go_to_all_ranks_and_homes_at_a_cadence(table, winner):
     table.view.home_peers = {table.workload.id: (table.peers[table.last_rank],)}
     bound_winner(winner)
     table.clock.time_s += 1.0
-    asked = [effect.peer for effect in winner.holdings.look_again() if isinstance(effect, AskRenewal)]
+    asked = [effect.peer for effect in winner.holdings.look_again() if isinstance(effect, SendStatus)]
     assert asked == [table.peers[number] for number in (*table.ranks[:3], table.last_rank)]
-    assert [e for e in winner.holdings.look_again() if isinstance(e, AskRenewal)] == []
+    assert [e for e in winner.holdings.look_again() if isinstance(e, SendStatus)] == []
 
 
 def test_a_coordinator_is_told_what_is_held_once_all_appends_were_looked_through(table, winner):
     def told(asker, sequence):
+        winner.local.peer_has = lambda peer, feature: False
         answer = winner.holdings.told(asker, [ShardEnd(shard=table.shard, sequence=sequence)])
         held = [open_signed(signed, CLUSTER, Renew, by=winner.local.peer).bound.leaf for signed in answer.renewals]
+        winner.local.peer_has = lambda peer, feature: True
+        assert [record.report.bound.leaf for record in winner.holdings.told(asker, answer.shards).records] == held
         return [end.sequence for end in answer.shards], held
 
     assert told(winner.coordinator, 0) == ([0], [])

@@ -87,7 +87,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     ),
     "WaitingForKey": (
         Cause.QUORUM_MISSING,
-        "It is placed. Its node waits for enough committee members to send the key of its confidential template.",
+        "It is placed. Its node waits for enough committee members to endorse it, and to send a sealed template's key.",
         "Wait. If this persists, bring committee members back.",
     ),
     "CrashLoopBackOff": (Cause.CONTAINER, "Its container keeps exiting. The node restarts it with growing pauses.", SEE_LOGS),

@@ -137,7 +137,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "NodeLost": (
         Cause.NODE_LOST,
-        "The node that ran it is silent.",
+        "The node that ran it is silent, or may not hold it any longer.",
         "Wait: Veil places it again. If it has failed, create it again.",
     ),
     "InstancesMissing": (

@@ -6,8 +6,8 @@ import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
 from veil.errors import MeshUnavailable
-from veil.placement.effects import RENEW
-from veil.placement.renewal_batches import ONE_BY_ONE_S, PADDED, UNPADDED
+from veil.placement.status.signed_renewals import ONE_BY_ONE_S, PADDED, RENEW, UNPADDED
+from veil.wire.peers.status import STATUS
 
 pytestmark = pytest.mark.looptime
 REST_S = 10
@@ -15,7 +15,7 @@ REST_S = 10
 
 async def count(cluster, during_s=REST_S):
     """Messages by protocol that others got in that time."""
-    found = {PADDED: 0, UNPADDED: 0, RENEW: 0}
+    found = {STATUS: 0, PADDED: 0, UNPADDED: 0, RENEW: 0}
     handlers = []
     for member in cluster.members:
         for protocol in found:
@@ -39,29 +39,31 @@ async def at_rest(cluster, replicas=8):
     await asyncio.sleep(2)
 
 
-async def test_many_renewals_are_one_message(tmp_path):
-    async with Cluster(tmp_path) as cluster:
+@pytest.mark.parametrize("form", [STATUS, PADDED])
+async def test_many_renewals_are_one_message(tmp_path, form):
+    async with Cluster(tmp_path, is_updated=form == STATUS) as cluster:
         await at_rest(cluster)
         holders = sum(bool(member.held()) for member in cluster.members)
         found = await count(cluster)
         renew_s, others = cluster.settings.renew_s, len(cluster.members) - 1
         assert found[RENEW] == found[UNPADDED] == 0
-        assert found[PADDED] <= holders * others * (REST_S / renew_s + 1)
+        assert 0 < found[form] <= holders * others * (REST_S / renew_s + 1)
 
 
-async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path):
+@pytest.mark.parametrize("form", [STATUS, PADDED])
+async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path, form):
     sizes = []
-    async with Cluster(tmp_path) as cluster:
+    async with Cluster(tmp_path, is_updated=form == STATUS) as cluster:
         await cluster.all_bound(await cluster.apply("one", 1))
         for member in cluster.members:
-            serve = member.mesh._handlers[PADDED]
+            serve = member.mesh._handlers[form]
 
             async def seen(peer, payload, serve=serve):
                 answer = await serve(peer, payload)
                 sizes.append((len(payload), len(answer)))
                 return answer
 
-            member.mesh.serve(PADDED, seen)
+            member.mesh.serve(form, seen)
         await asyncio.sleep(REST_S)
         with_one = set(sizes)
         await cluster.all_bound(await cluster.apply("more", 2))
@@ -70,7 +72,7 @@ async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path):
 
 
 async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp_path):
-    async with Cluster(tmp_path) as cluster:
+    async with Cluster(tmp_path, is_updated=False) as cluster:
         for member in cluster.members:
             member.mesh._handlers.pop(PADDED)
         await at_rest(cluster)
@@ -80,7 +82,7 @@ async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp
 
 
 async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
-    async with Cluster(tmp_path) as cluster:
+    async with Cluster(tmp_path, is_updated=False) as cluster:
         for member in cluster.members:
             member.mesh._handlers.pop(PADDED)
             member.mesh._handlers.pop(UNPADDED)
@@ -91,7 +93,7 @@ async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
 
 
 async def test_a_batch_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
-    async with Cluster(tmp_path) as cluster:
+    async with Cluster(tmp_path, is_updated=False) as cluster:
         await at_rest(cluster)
         failed = []
 

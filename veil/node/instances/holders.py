@@ -1,0 +1,141 @@
+"""Lists the holders that the gate has admitted, for all parts of a home node that give something to a replica's node.
+
+An Instance's status also names a node, but only for people: it outlasts a restart, and a viewer copies it from a home node.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from veil.errors import NotFound
+from veil.manifest.kubernetes.task_pools import is_task
+from veil.node.instances.location import leaf_of, replica_of
+from veil.placement.holder import Holder
+from veil.placement.log.leaves import hash_of
+from veil.rollout.instance import observed_of
+from veil.types import NamespaceId, Obj, ObjectId, PeerId, ReplicaKey
+from veil.wire.placement.rounds import InstanceStatus
+
+LOOK_S = 0.1
+
+Group = TypeVar("Group")
+Item = TypeVar("Item")
+
+Places = dict[ReplicaKey, tuple[Holder, InstanceStatus]]
+
+
+class Holders:
+    """Finds holders by replica, workload, namespace and node. A holder that answers is heard within ``patience_s``."""
+
+    def __init__(self, patience_s: float) -> None:
+        self._patience_s = patience_s
+        self._of_workload: dict[ObjectId, Places] = {}
+        self._by_leaf: dict[str, Holder] = {}
+        self._runners: dict[NamespaceId, Counter[PeerId]] = {}
+        self._held: dict[PeerId, Counter[ObjectId]] = {}
+        self._tasks: dict[ObjectId, dict[ReplicaKey, tuple[str, InstanceStatus]]] = {}
+        """The runs of tasks that have not ended, each with the leaf of its slot."""
+        self._subscribers: list[Callable[[ObjectId], None]] = []
+
+    def subscribe(self, callback: Callable[[ObjectId], None]) -> None:
+        """Has ``callback`` (quick, raises nothing) called with a workload whenever its :meth:`places_of` change."""
+        self._subscribers.append(callback)
+
+    # what the gate says
+
+    def put(self, holder: Holder, status: InstanceStatus) -> None:
+        key = holder.key
+        before = self._of_workload.get(key.object_id, {}).get(key)
+        if before == (holder, status):
+            return
+        is_new = before is None or before[0].bound.leaf != holder.bound.leaf
+        if is_new:
+            self.remove(key)
+        self._of_workload.setdefault(key.object_id, {})[key] = holder, status
+        self._by_leaf[_leaf_of(holder)] = holder
+        if is_new:
+            self._count(holder, 1)
+        self._changed(key.object_id)
+
+    def remove(self, key: ReplicaKey) -> None:
+        places = self._of_workload.get(key.object_id, {})
+        if key not in places:
+            return
+        holder, _ = places.pop(key)
+        if not places:
+            del self._of_workload[key.object_id]
+        del self._by_leaf[_leaf_of(holder)]
+        self._count(holder, -1)
+        self._changed(key.object_id)
+
+    def note_task(self, run: Obj, is_there: bool) -> None:
+        """Follows the Instance of a task. Its node counts for as long as that holds the slot."""
+        key, status = replica_of(run), run["status"]
+        runs = self._tasks.pop(key.object_id, {})
+        runs.pop(key, None)
+        if is_there and leaf_of(run) and not observed_of(run).has_ended:
+            runs[key] = leaf_of(run), InstanceStatus(phase=status["phase"], ready=status["ready"])
+        if runs:
+            self._tasks[key.object_id] = runs
+        self._changed(key.object_id)
+
+    def _count(self, holder: Holder, step: int) -> None:
+        _add(self._runners, holder.key.namespace_id, holder.peer, step)
+        _add(self._held, holder.peer, holder.key.object_id, step)
+        leaf = _leaf_of(holder)
+        for task, runs in self._tasks.items():
+            if any(slot == leaf for slot, _ in runs.values()):
+                self._changed(task)
+
+    def _changed(self, workload: ObjectId) -> None:
+        for callback in self._subscribers:
+            callback(workload)
+
+    # what other parts ask
+
+    def find(self, instance: Obj) -> Holder | None:
+        """Returns the holder of the place that the Instance shows: its own, or for a task its slot."""
+        holder, key = self._by_leaf.get(leaf_of(instance)), replica_of(instance)
+        if holder is None or holder.key.namespace_id != key.namespace_id:
+            return None
+        return holder if holder.key == key or is_task(instance) else None
+
+    async def require(self, instance: Obj) -> Holder:
+        """Returns what :meth:`find` does, after a restart of this node with the holder's next renewal. Raises NotFound."""
+        name = instance["metadata"]["name"]
+        if "peer" not in (instance.get("status") or {}):
+            raise NotFound(f"Instance {name} is not placed yet", hint="see `veil describe instance`")
+        for _ in range(int(self._patience_s / LOOK_S)):
+            if (holder := self.find(instance)) is not None:
+                return holder
+            await asyncio.sleep(LOOK_S)
+        raise NotFound(f"no node proves that it holds Instance {name}", hint=f"ask `veil why instance/{name}`")
+
+    def places_of(self, workload: ObjectId) -> Places:
+        """Returns holder and status of each replica of a workload, or of each run of a task."""
+        runs = self._tasks.get(workload, {}).items()
+        in_slots = {key: (self._by_leaf[slot], status) for key, (slot, status) in runs if slot in self._by_leaf}
+        return self._of_workload.get(workload, {}) | in_slots
+
+    def runners_of(self, namespace: NamespaceId) -> Iterable[PeerId]:
+        """Returns the nodes that hold a replica of the namespace."""
+        return self._runners.get(namespace, ())
+
+    def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
+        """Returns the workloads of which ``peer`` holds a replica."""
+        return self._held.get(peer, ())
+
+
+def _leaf_of(holder: Holder) -> str:
+    return hash_of(holder.bound.leaf).hex()
+
+
+def _add(counters: dict[Group, Counter[Item]], group: Group, item: Item, step: int) -> None:
+    """Changes a count, and keeps no zeros."""
+    counter = counters.setdefault(group, Counter())
+    counter[item] += step
+    if not counter[item]:
+        del counter[item]
+    if not counter:
+        del counters[group]

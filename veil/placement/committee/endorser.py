@@ -1,0 +1,69 @@
+"""A committee member endorses a node's claim to a replica, on one of three grounds.
+
+1. The member itself has just checked that a round or a takeover gave the node that replica, and hears no other holder.
+2. A threshold has endorsed the claim already. So a member that was away, or belongs to the next committee, catches up.
+3. The replica is from before the cluster required endorsements, and no other node claims it.
+
+Nothing here is durable: the holder keeps the signatures. A winner that gets too few, because members have restarted since its
+round, starts nothing and gives the replica back.
+"""
+
+from collections import OrderedDict
+
+from veil.placement.gate.claims import endorsement_of, needs_endorsements
+from veil.placement.local import Local
+from veil.placement.log.leaves import key_of
+from veil.types import PeerId, ReplicaKey
+from veil.wire.placement.rounds import AnyBound, Bound, Leaf, Open
+
+GRANTS_MAX = 65_536
+"""How many offered replicas a member remembers: a round adds about 1,000 at most."""
+
+ADOPTION_S = 600.0
+"""How long older replicas are still endorsed after the least version was raised: a node may have been updated a moment before."""
+
+
+class Endorser:
+    """Remembers this member's grounds, and signs."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self._granted_until_s: OrderedDict[tuple[bytes, ReplicaKey], float] = OrderedDict()
+        self._adopts_until_s = float("-inf")
+        self._last_old_block = self._last_old_term = 0
+        self.tick()
+
+    def tick(self) -> None:
+        """Notes how far the chain has come without requiring endorsements, and forgets the grants that are over."""
+        view, now = self.local.view, self.local.now()
+        if not needs_endorsements(view) and view.nodes().members:
+            self._adopts_until_s = now + ADOPTION_S
+            self._last_old_block, self._last_old_term = view.finality("latest"), view.term()
+        grants = self._granted_until_s
+        while grants and (len(grants) > GRANTS_MAX or next(iter(grants.values())) < now):
+            grants.popitem(last=False)
+
+    def grant(self, opened: Open, winner: PeerId) -> None:
+        """Notes that ``winner`` may take the round's replicas, for as long as it can hold their places for a group."""
+        settings = self.local.settings
+        for key in map(opened.key_of, opened.replicas):
+            self._granted_until_s[winner, key] = self.local.now() + settings.hold_s + settings.round_s
+            self._granted_until_s.move_to_end((winner, key))
+
+    def has_granted(self, leaf: Leaf) -> bool:
+        """True also for an older leaf of the chosen node, which then keeps the replica that it runs."""
+        return (leaf.peer, key_of(leaf)) in self._granted_until_s
+
+    def may_adopt(self, bound: AnyBound) -> bool:
+        """True if the leaf is from a time in which a claim needed no endorsements."""
+        if self.local.now() >= self._adopts_until_s:
+            return False
+        if not isinstance(bound, Bound):
+            return bound.term <= self._last_old_term
+        appended = self.local.view.log_at(bound.shard, bound.sequence)
+        return appended is not None and appended.block <= self._last_old_block
+
+    def sign(self, leaf: Leaf) -> bytes:
+        """Returns this member's signature; empty if the chain has no such workload."""
+        statement = endorsement_of(self.local.view, leaf)
+        return self.local.sign(statement).signature if statement is not None else b""

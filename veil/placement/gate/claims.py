@@ -1,0 +1,110 @@
+"""Checks one node's claim to a replica against the chain and the committee's signatures. All roles go by these rules.
+
+Nodes of 0.8.0 neither give nor show endorsements, and a liar can call itself one. So a claim needs them only where the cluster's
+least version has them.
+"""
+
+from dataclasses import dataclass
+from functools import lru_cache
+
+from veil.errors import SignatureInvalid
+from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound, is_signed_apart
+from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of
+from veil.placement.ports import ClusterView
+from veil.placement.rules.eligibility import WORKLOAD
+from veil.store.envelopes import envelope_of
+from veil.store.organisations import is_among, organisations_for
+from veil.types import ClusterId, ObjectId, PeerId
+from veil.wire import compatibility
+from veil.wire.objects import Envelope
+from veil.wire.placement.endorsements import UNENDORSED, Endorsement, Endorsements
+from veil.wire.placement.rounds import AnyBound, Bound, Leaf
+from veil.wire.signed import verify_signature
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaClaim:
+    """Holds what a node shows to prove that it holds a replica. None of it is checked yet."""
+
+    bound: AnyBound
+    endorsements: Endorsements = UNENDORSED
+
+    @property
+    def leaf(self) -> Leaf:
+        return self.bound.leaf
+
+
+def needs_endorsements(view: ClusterView) -> bool:
+    """True if all nodes of the cluster give and show endorsements."""
+    return compatibility.ENDORSEMENTS.is_in(view.policy().least_version)
+
+
+def workload_of(view: ClusterView, object_id: bytes) -> Envelope | None:
+    """Returns a workload's envelope, also while it is being deleted."""
+    row = view.object(WORKLOAD, ObjectId(object_id))
+    return envelope_of(row) if row is not None else None
+
+
+def is_listed(view: ClusterView, peer: bytes, object_id: bytes) -> bool:
+    """True if ``peer`` is a member that the owner's present list of organisations admits. A deleted workload has no list."""
+    node, workload = view.nodes().members.get(PeerId(peer)), workload_of(view, object_id)
+    return node is not None and (workload is None or is_among(node, organisations_for(view, workload)))
+
+
+def endorsement_of(view: ClusterView, leaf: Leaf) -> Endorsement | None:
+    """Returns what members sign for ``leaf``; None if the chain has no such workload."""
+    workload = workload_of(view, leaf.object_id)
+    if workload is None:
+        return None
+    return Endorsement(leaf=hash_of(leaf), uid=workload.uid, life=view.life(ObjectId(leaf.object_id)))
+
+
+def is_endorsed(local: Local, claim: ReplicaClaim) -> bool:
+    """True if a threshold of one committee has signed the leaf: that takes as many organisations as decrypting does."""
+    statement = endorsement_of(local.view, claim.leaf) if claim.endorsements.signatures else None
+    if statement is None:
+        return False
+    return any(
+        count_signers(local.cluster, statement, claim.endorsements, members) >= threshold
+        for members, threshold in local.recent_committees()
+    )
+
+
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def count_signers(cluster: ClusterId, statement: Endorsement, endorsements: Endorsements, members: tuple[bytes, ...]) -> int:
+    """Returns how many of ``members`` have signed. It verifies at most one signature for each."""
+    signatures, count = dict(endorsements.signatures), 0
+    for member in signatures.keys() & members:
+        try:
+            verify_signature(signatures[member], cluster, statement, by=PeerId(member))
+        except SignatureInvalid:
+            continue
+        count += 1
+    return count
+
+
+def is_proven(local: Local, claim: ReplicaClaim) -> bool:
+    """True if the committee has endorsed the claim, or the cluster does not require that."""
+    return not needs_endorsements(local.view) or is_endorsed(local, claim)
+
+
+def is_plausible(local: Local, bound: AnyBound) -> bool:
+    """True if a round can have made the leaf, for all that the chain shows."""
+    view, leaf = local.view, bound.leaf
+    row = view.object(WORKLOAD, ObjectId(leaf.object_id))
+    if row is None or leaf.generation > row.template_generation or not is_bound(local, bound):
+        return False
+    if isinstance(bound, Bound):
+        return is_listed(view, leaf.peer, leaf.object_id) or _is_older_than_list(view, bound, row.template_block)
+    follows_log = bound.after == 0 or view.log_at(bound.shard, bound.after) is not None
+    is_in_force = view.policy().has_channel and follows_log and is_signed_apart(view, bound.signers)
+    return is_in_force and is_listed(view, leaf.peer, leaf.object_id)
+
+
+def _is_older_than_list(view: ClusterView, bound: Bound, template_block: int) -> bool:
+    """True for a replica that stays after a change of its list, as it does on nodes of 0.8.0."""
+    appended, workload = view.log_at(bound.shard, bound.sequence), workload_of(view, bound.leaf.object_id)
+    if needs_endorsements(view) or appended is None or workload is None:
+        return False
+    return appended.block < template_block or not organisations_for(view, workload, before=appended.block)

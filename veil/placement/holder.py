@@ -1,0 +1,37 @@
+"""Defines the types which prove that the gate has admitted a node. All that a home node gives to a host takes one of them.
+
+To make one takes :data:`ADMITTED`, which ruff lets only :mod:`veil.placement.gate.holders` import.
+"""
+
+from dataclasses import dataclass
+
+from veil.types import PeerId, ReplicaKey
+from veil.wire.placement.rounds import AnyBound
+
+
+class _Proof:
+    """Has one instance."""
+
+
+ADMITTED = _Proof()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Holder:
+    """Is the node that holds a replica."""
+
+    proof: _Proof
+    key: ReplicaKey
+    bound: AnyBound
+
+    @property
+    def peer(self) -> PeerId:
+        return PeerId(self.bound.leaf.peer)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DataHolder:
+    """Is the node that has a claim's data, and may get the key to its backups."""
+
+    proof: _Proof
+    peer: PeerId

@@ -1,0 +1,99 @@
+"""Batches a node's status records into one message for each receiver: a message costs far more than a record in it.
+
+Batches and their answers have a few sizes, so that an observer cannot count what a node runs.
+"""
+
+import logging
+from collections.abc import Callable, Iterable, Sequence
+
+from veil.errors import VeilError
+from veil.mesh.ports import Mesh
+from veil.placement.batches import Batches, BatchPace, Spawn
+from veil.placement.effects import Effects, SendStatus
+from veil.placement.settings import ANSWER_MAX_S
+from veil.placement.status.inbox import topic_of
+from veil.placement.status.ports import StatusRoles
+from veil.placement.status.signed_renewals import SignedRenewals
+from veil.types import PeerId
+from veil.wire import compatibility
+from veil.wire.codec import decode, encode
+from veil.wire.peers.status import STATUS, StatusAck, StatusAcks, StatusBatch, StatusEntry
+from veil.wire.placement.renewals import RENEWALS_MAX
+from veil.wire.placement.rounds import Renew
+from veil.wire.sealed import pad_to_class, unpad
+
+log = logging.getLogger(__name__)
+
+PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
+"""A replica that starts changes its status several times while they gather, and only the last one is sent."""
+
+BATCH_MAX_BYTES = 250_000
+"""A batch ends before this size, so that long termination messages cost no lease."""
+
+
+class StatusBatches:
+    """Sends and answers the records of one node, which answers itself without the mesh. ``perform`` begins what follows."""
+
+    def __init__(self, mesh: Mesh, roles: StatusRoles, perform: Callable[[Effects], None], spawn: Spawn) -> None:
+        self._mesh = mesh
+        self._roles = roles
+        self._perform = perform
+        self._batches = Batches(self._send, PACE, spawn)
+        self._older = SignedRenewals(mesh, roles, perform)
+
+    def start(self) -> None:
+        self._mesh.serve(STATUS, self._serve)
+        self._older.start()
+
+    def add(self, sent: SendStatus) -> None:
+        """Queues a record, which goes out with all others for its receiver."""
+        self._batches.add(sent.peer, sent)
+
+    async def _send(self, peer: PeerId, queued: list[SendStatus]) -> None:
+        local = self._roles.local
+        in_order = sorted(queued, key=lambda sent: sent.record.number)
+        due = list({topic_of(sent.record): sent for sent in in_order}.values())
+        try:
+            if not local.peer_has(peer, compatibility.STATUS_RECORDS):
+                await self._send_signed(peer, due)
+                return
+            while due:
+                entries = self._first_entries(due)
+                self._hear(due[: len(entries)], await self._ask(peer, entries))
+                due = due[len(entries) :]
+        except VeilError as error:
+            log.debug("status records were not answered: %s", error.message)
+
+    def _first_entries(self, due: Iterable[SendStatus]) -> list[StatusEntry]:
+        entries: list[StatusEntry] = []
+        size_bytes = 0
+        for entry in map(self._roles.acknowledged.entry_of, due):
+            size_bytes += 0 if isinstance(entry, int) else len(encode(entry))
+            if entries and size_bytes > BATCH_MAX_BYTES:
+                break
+            entries.append(entry)
+        return entries
+
+    async def _ask(self, peer: PeerId, entries: Sequence[StatusEntry]) -> Sequence[StatusAck]:
+        if peer == self._roles.local.peer:
+            return self._receive(peer, entries)
+        batch = pad_to_class(encode(StatusBatch(entries=tuple(entries))))
+        return decode(unpad(await self._mesh.request(peer, STATUS, batch, deadline_s=ANSWER_MAX_S)), StatusAcks).acks
+
+    async def _send_signed(self, peer: PeerId, due: Iterable[SendStatus]) -> None:
+        renewals = {sent: sent.record.report for sent in due if isinstance(sent.record.report, Renew)}
+        replies = await self._older.ask(peer, list(renewals.values())) if renewals else ()
+        self._hear(renewals, [StatusAck(is_kept=False, reply=reply) for reply in replies])
+
+    def _hear(self, due: Iterable[SendStatus], acks: Iterable[StatusAck]) -> None:
+        for sent, ack in zip(due, acks, strict=False):
+            self._perform(self._roles.on_ack(sent, ack))
+
+    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+        acks = self._receive(peer, decode(unpad(payload), StatusBatch).entries)
+        return pad_to_class(encode(StatusAcks(acks=tuple(acks))))
+
+    def _receive(self, peer: PeerId, entries: Iterable[StatusEntry]) -> list[StatusAck]:
+        acks, effects = self._roles.receive_status(peer, entries)
+        self._perform(effects)
+        return acks

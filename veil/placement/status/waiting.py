@@ -1,0 +1,48 @@
+"""A coordinator tells the home nodes why a replica waits, for as long as that is so."""
+
+from collections.abc import Callable
+
+from veil.placement.effects import PENDING, Effects, SendStatus
+from veil.placement.local import Local
+from veil.types import PeerId, ReplicaKey
+from veil.wire import compatibility
+from veil.wire.peers.status import StatusRecord
+from veil.wire.placement.rounds import InstanceStatus, PendingReason
+
+
+class WaitingRecords:
+    """``reason_of`` returns the reason for which a replica waits at this coordinator now; empty if it does not."""
+
+    def __init__(self, local: Local, reason_of: Callable[[ReplicaKey], str]) -> None:
+        self.local = local
+        self._reason_of = reason_of
+        self._records: dict[ReplicaKey, StatusRecord] = {}
+        self._due_s = 0.0
+
+    def change(self, key: ReplicaKey, status: InstanceStatus) -> Effects:
+        """Sends a new reason. A home node of 0.8.0 gets it once, as a signed message."""
+        pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=status)
+        record = self._records[key] = StatusRecord(number=self.local.next_record_number(), report=pending)
+        return [
+            SendStatus(home, key, record) if self._reads_records(home) else self.local.send(home, pending, protocol=PENDING)
+            for home in self._homes(key)
+        ]
+
+    def tick(self) -> Effects:
+        """Repeats the records that are still true."""
+        if self.local.now() < self._due_s:
+            return []
+        self._due_s = self.local.now() + self.local.settings.renew_s
+        effects: Effects = []
+        for key, record in list(self._records.items()):
+            if self._reason_of(key) == record.report.status.reason:
+                effects += [SendStatus(home, key, record) for home in self._homes(key) if self._reads_records(home)]
+            else:
+                del self._records[key]
+        return effects
+
+    def _homes(self, key: ReplicaKey) -> list[PeerId]:
+        return [home for home in self.local.view.homes(key.object_id) if home != self.local.peer]
+
+    def _reads_records(self, home: PeerId) -> bool:
+        return self.local.peer_has(home, compatibility.STATUS_RECORDS)

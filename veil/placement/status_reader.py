@@ -1,0 +1,101 @@
+"""Acts on the status records that reach a node: its coordinator hears the leases, and the gate decides what the node shows."""
+
+from dataclasses import replace
+
+from veil.placement.coordinator.coordinator import Coordinator
+from veil.placement.coordinator.waiting.room import RoomNews
+from veil.placement.gate.claims import ReplicaClaim
+from veil.placement.gate.holders import HolderGate
+from veil.placement.log.leaves import key_of
+from veil.placement.ports import ReportPort
+from veil.placement.reasons import STOPPED
+from veil.placement.rules.eligibility import runs_once
+from veil.placement.rules.ranking import shard_of
+from veil.placement.status.inbox import StatusInbox
+from veil.placement.trials import TrialAnswers
+from veil.types import PeerId
+from veil.wire.peers.status import StatusAck, StatusEntry, StatusRecord
+from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
+
+_ENDS = ("Succeeded", "Failed")
+
+
+class StatusReader:
+    """Is the one way by which another node's word about a replica gets into this node."""
+
+    def __init__(self, coordinator: Coordinator, room: RoomNews, trials: TrialAnswers, reports: ReportPort) -> None:
+        self.local = coordinator.local
+        self.gate = HolderGate(self.local, reports.shown_leaves())
+        self.inbox = StatusInbox(self.local)
+        self.renewals_heard = 0
+        self._coordinator = coordinator
+        self._leases = coordinator.leases
+        self._room = room
+        self._trials = trials
+        self._reports = reports
+
+    def read(self, sender: PeerId, entry: StatusEntry) -> StatusAck:
+        """Acts on the newest record of the entry's replica. Only a record that counts is kept."""
+        record, is_late = self.inbox.read(sender, entry)
+        if record is None:
+            return StatusAck(is_kept=False)
+        if isinstance(record.report, Renew):
+            reply, counts = self._hear_lease(sender, record.report, record), self._show_held(sender, record.report, record)
+        else:
+            reply, counts = None, self._show_waiting(sender, record.report)
+        return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
+
+    def review(self, *, view_changed: bool) -> None:
+        """Withdraws the holders that the gate has dropped."""
+        self.inbox.sweep()
+        silent, revoked = self.gate.review(view_changed=view_changed)
+        for key in silent:
+            self._reports.unheld(key, is_revoked=False)
+        for key in revoked:
+            self._reports.unheld(key, is_revoked=True)
+
+    def _hear_lease(self, sender: PeerId, renew: Renew, record: StatusRecord) -> RenewReply:
+        key = key_of(renew.bound.leaf)
+        acting = self._coordinator.shards.is_acting(shard_of(key.object_id))
+        if not self._leases.counts(renew, record.endorsements):
+            return self._leases.reply_uncounted(renew, acting=acting)
+        before = self._leases.get(key)
+        took_room = not _has_ended(before.status) if before is not None else renew.status.reason == STOPPED
+        if acting and took_room and _has_ended(renew.status):
+            self._room.replica_ended()
+        self.renewals_heard += 1
+        return self._coordinator.on_renew(sender, renew)
+
+    def _show_held(self, sender: PeerId, renew: Renew, record: StatusRecord) -> bool:
+        """True if the gate admits the sender. A retired replica is not shown, or its Instance object would come back."""
+        key, lease = key_of(renew.bound.leaf), self._leases.get(key_of(renew.bound.leaf))
+        is_retired = self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
+        claim = ReplicaClaim(renew.bound, record.endorsements)
+        if renew.status.reason == STOPPED:
+            if is_free := self.gate.release(sender, claim):
+                self._reports.unheld(key, is_revoked=False)
+            if is_free and lease is None and not is_retired and key not in self._coordinator.backlog:
+                self._reports.gone(*key)
+            return is_free
+        holder = self.gate.admit(sender, claim, makes_way=renew.moving or renew.status.phase == "Terminating")
+        if holder is not None and not is_retired:
+            if lease is not None and lease.bound.leaf == claim.leaf and lease.bound != claim.bound:
+                holder = replace(holder, bound=lease.bound)  # an append of its leaf that the holder has not seen yet
+            self._reports.report_held(holder, self._leases.shown(renew), record.details)
+        return holder is not None
+
+    def _show_waiting(self, sender: PeerId, pending: PendingReason) -> bool:
+        """True if the sender may say that. A coordinator cannot call a replica running, and ends only one that runs once."""
+        key, status = key_of(pending), pending.status
+        is_possible = status.phase == "Pending" or (status.phase in _ENDS and runs_once(self.local.view, key.object_id))
+        if status.ready or not is_possible or not self.local.ranking.is_coordinator_of(sender, key.object_id):
+            return False
+        is_held = self._leases.get(key) is not None or self.gate.answers(key)
+        if not is_held and not self._trials.has(key.object_id, key.generation):
+            self._reports.report(*key, status)
+        return True
+
+
+def _has_ended(status: InstanceStatus) -> bool:
+    """True if the replica takes no room on its node."""
+    return status.reason == STOPPED or status.phase in _ENDS

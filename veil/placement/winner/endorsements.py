@@ -1,0 +1,33 @@
+"""A holder collects the committee's signatures under its leaves. It keeps them with each binding, and shows them to all roles."""
+
+from functools import lru_cache
+
+from veil.placement.gate.claims import ReplicaClaim, count_signers, endorsement_of
+from veil.placement.local import Local
+from veil.placement.log.leaves import PROOFS_REMEMBERED, leaf_of
+from veil.store.journal import Binding
+from veil.types import PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.placement.endorsements import SIGNATURES_MAX, UNENDORSED, Endorsements
+from veil.wire.placement.rounds import read_bound
+
+
+def claim_of(binding: Binding) -> ReplicaClaim:
+    """Returns what this node shows for a binding whose leaf counts."""
+    return _read(binding.bound, binding.endorsements)
+
+
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def _read(bound: bytes, endorsements: bytes) -> ReplicaClaim:
+    return ReplicaClaim(read_bound(bound), decode(endorsements, Endorsements) if endorsements else UNENDORSED)
+
+
+def add_signature(local: Local, binding: Binding, member: PeerId, signature: bytes) -> bytes:
+    """Returns the binding's encoded endorsements, with the signature if it is new and right. The oldest make room for it."""
+    known, statement = claim_of(binding).endorsements.signatures, endorsement_of(local.view, leaf_of(binding.leaf))
+    if statement is None or member in dict(known) or member not in local.committee():
+        return binding.endorsements
+    new = ((member, signature),)
+    if not count_signers(local.cluster, statement, Endorsements(signatures=new), (member,)):
+        return binding.endorsements
+    return encode(Endorsements(signatures=(*known, *new)[-SIGNATURES_MAX:]))

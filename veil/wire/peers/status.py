@@ -1,0 +1,67 @@
+"""Defines the record by which a replica's status reaches coordinators and home nodes (:mod:`veil.placement.status`)."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.types import SHARDS
+from veil.wire.codec import Message
+from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
+from veil.wire.placement.endorsements import UNENDORSED, Endorsements
+from veil.wire.placement.holdings import ShardEnd
+from veil.wire.placement.renewals import RENEWALS_MAX
+from veil.wire.placement.rounds import PendingReason, Reason, Renew, RenewReply
+from veil.wire.scalars import UInt
+
+STATUS = "status/1"
+"""Answers a StatusBatch with StatusAcks. Both are padded to a class of sizes."""
+
+
+class StatusDetails(Message, frozen=True, tag="veil/status-details.1"):
+    """Holds the part of a status that only home nodes get, because it shows something of the template."""
+
+    message: Reason = ""
+    """The status' message with the runtime's or the registry's own words."""
+    containers: Annotated[tuple[ContainerReport, ...], Meta(max_length=CONTAINERS_MAX)] = ()
+
+
+class StatusRecord(Message, frozen=True, tag="veil/status-record.1"):
+    """Holds all that one node reports of a replica: its holder, or its coordinator while it waits for a node."""
+
+    number: UInt
+    """Unique among the sender's records, and higher in a later one. A message of 0.8.0 is read as a record with 0."""
+    report: Renew | PendingReason
+    endorsements: Endorsements = UNENDORSED
+    details: StatusDetails | None = None
+
+
+StatusEntry = StatusRecord | UInt
+"""A record, or the number of one that the receiver has acknowledged and that is still true."""
+
+
+class StatusBatch(Message, frozen=True, tag="veil/status-batch.1"):
+    """Carries a node's entries for one receiver."""
+
+    entries: Annotated[tuple[StatusEntry, ...], Meta(min_length=1, max_length=RENEWALS_MAX)]
+
+
+class StatusAck(Message, frozen=True, tag="veil/status-ack.1"):
+    """Answers one entry."""
+
+    is_kept: bool
+    """True if the receiver has the record, so that its number is enough from now on."""
+    reply: RenewReply | None = None
+    """The answer to a holder; None for a coordinator, and for a number that the receiver does not know."""
+
+
+class StatusAcks(Message, frozen=True, tag="veil/status-acks.1"):
+    """Answers a batch, in its order."""
+
+    acks: Annotated[tuple[StatusAck, ...], Meta(max_length=RENEWALS_MAX)]
+
+
+class HeldRecords(Message, frozen=True, tag="veil/holdings-answer.2"):
+    """Answers a HoldingsQuestion as a HoldingsAnswer does, with records in place of signed renewals."""
+
+    shards: Annotated[tuple[ShardEnd, ...], Meta(max_length=SHARDS)]
+    records: Annotated[tuple[StatusRecord, ...], Meta(max_length=RENEWALS_MAX)]

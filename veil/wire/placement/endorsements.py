@@ -1,0 +1,44 @@
+"""Defines the committee's proof that a node holds a replica: the signatures of its members under that node's leaf."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.wire.codec import Message
+from veil.wire.placement.rounds import Leaf
+from veil.wire.scalars import Bytes16, Bytes32, Bytes64
+
+SIGNATURES_MAX = 3 * 64
+"""The largest committees of the last, the active and the next key epoch."""
+
+LEAVES_MAX = 256
+"""How many leaves one message endorses."""
+
+
+class Endorsement(Message, frozen=True, tag="veil/endorsement.1"):
+    """A committee member states that it gave the leaf's replica to the leaf's node. Only the signature travels.
+
+    It names no key epoch, so it outlasts a renewal of the keys that keeps the member in the committee.
+    """
+
+    leaf: Bytes32
+    """The leaf's hash."""
+    uid: Bytes16
+    life: bytes
+    """With the workload's uid and its namespace's life, it is void for a later object of the same name."""
+
+
+class Endorsements(Message, frozen=True, tag="veil/endorsements.1"):
+    """Holds the signatures that a node has collected for one leaf."""
+
+    signatures: Annotated[tuple[tuple[Bytes32, Bytes64], ...], Meta(max_length=SIGNATURES_MAX)] = ()
+    """Each member with its signature under the Endorsement."""
+
+
+UNENDORSED = Endorsements()
+
+
+class EndorsedLeaves(Message, frozen=True, tag="veil/endorsed-leaves.1"):
+    """A committee member sends a holder its signature for each of these leaves."""
+
+    leaves: Annotated[tuple[tuple[Leaf, Bytes64], ...], Meta(max_length=LEAVES_MAX)]
