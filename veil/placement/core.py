@@ -168,6 +168,11 @@ class Core:
         match message:
             case endorsements.EndorsedLeaves():
                 return self.holdings.on_endorsed(sender, message)
+            case holders.HolderQuestion():
+                return self.holders.on_question(sender, message)
+            case holders.HolderConfirmed():
+                self.statuses.gate.contests.on_confirmed(sender, message)
+                return []
             case takeovers.Takeover():
                 return self.candidate.on_takeover(sender, signed)
             case takeovers.OfferedPlaces():
@@ -302,8 +307,8 @@ class Core:
         self.local.recent_committees()
         steps: list[Callable[[], Effects]] = [
             *(role.tick for role in (self.probes, self.holders, self.room, self.own_pads, self.held_pads, self.trials)),
-            lambda: self.holders.endorse(judge_again=view_changed),
-            lambda: self._review_holders(view_changed),
+            self.holders.endorse,
+            lambda: self.statuses.review(view_changed=view_changed),
             self.member.look_again,
             *(role.tick for role in (self.admissions, self.relays, self.keys, self.offers, self.candidate)),
             lambda: self._look_at_holdings(view_changed),
@@ -319,10 +324,6 @@ class Core:
                     raise
                 faults.append(fault)
         return self._shown(effects)
-
-    def _review_holders(self, view_changed: bool) -> Effects:
-        self.statuses.review(view_changed=view_changed)
-        return []
 
     def _look_at_holdings(self, view_changed: bool) -> Effects:
         """A full disk holds up what is to run here, and nothing that this node does for others. The next turn tries again."""

@@ -51,6 +51,8 @@ class Local:
     probes_confirm: Callable[[PeerId], bool] = lambda peer: True
     """True unless a node that the mesh calls gone may still answer this one (:mod:`veil.placement.probes`)."""
     silent: SilentMembers = field(default_factory=SilentMembers)
+    has_read_chain: Callable[[], bool] = lambda: True
+    """False until the view has caught up with the chain after the node's start."""
     says_it_has: Callable[[PeerId, ReleaseFeature], bool] = lambda peer, feature: True
     """True if a member says of itself that its release has the feature."""
     ranking: Ranking = field(init=False)

@@ -11,7 +11,7 @@ from veil.wire.codec import Message, decode
 from veil.wire.placement.admission import RoundAdmission, RoundQueue
 from veil.wire.placement.endorsements import EndorsedLeaves
 from veil.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, TrialAnswer
-from veil.wire.placement.holders import HeldElsewhere
+from veil.wire.placement.holders import HeldElsewhere, HolderConfirmed, HolderQuestion
 from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
@@ -56,6 +56,8 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         EndorsedLeaves,
         GiveBack,
         HeldElsewhere,
+        HolderConfirmed,
+        HolderQuestion,
         Inputs,
         KeepPlaces,
         KeyRequest,

@@ -106,6 +106,7 @@ class Participant:
     settings: PlacementSettings
     traits: Traits
     next_epoch: Callable[[], EpochParts | None] = lambda: None
+    has_read_chain: Callable[[], bool] = lambda: True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -148,6 +149,7 @@ class PlacementService:
             settings=node.settings,
             traits=node.traits,
             next_epoch=node.next_epoch,
+            has_read_chain=node.has_read_chain,
             cut_off=cut_off,
             is_left_alone=cut_off.is_left_alone,
         )

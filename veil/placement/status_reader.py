@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from veil.placement.coordinator.coordinator import Coordinator
 from veil.placement.coordinator.waiting.room import RoomNews
+from veil.placement.effects import Effects
 from veil.placement.gate.claims import ReplicaClaim
 from veil.placement.gate.holders import HolderGate
 from veil.placement.log.leaves import key_of
@@ -45,14 +46,15 @@ class StatusReader:
             reply, counts = None, self._show_waiting(sender, record.report)
         return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
 
-    def review(self, *, view_changed: bool) -> None:
-        """Withdraws the holders that the gate has dropped."""
+    def review(self, *, view_changed: bool) -> Effects:
+        """Withdraws the holders that the gate has dropped, and sends its questions to the committee."""
         self.inbox.sweep()
         silent, revoked = self.gate.review(view_changed=view_changed)
         for key in silent:
             self._reports.unheld(key, is_revoked=False)
         for key in revoked:
             self._reports.unheld(key, is_revoked=True)
+        return self.gate.contests.tick()
 
     def _hear_lease(self, sender: PeerId, renew: Renew, record: StatusRecord) -> RenewReply:
         key = key_of(renew.bound.leaf)
@@ -77,7 +79,7 @@ class StatusReader:
             if is_free and lease is None and not is_retired and key not in self._coordinator.backlog:
                 self._reports.gone(*key)
             return is_free
-        holder = self.gate.admit(sender, claim, makes_way=renew.moving or renew.status.phase == "Terminating")
+        holder = self.gate.admit(sender, claim, is_moving=renew.moving)
         if holder is not None and not is_retired:
             if lease is not None and lease.bound.leaf == claim.leaf and lease.bound != claim.bound:
                 holder = replace(holder, bound=lease.bound)  # an append of its leaf that the holder has not seen yet
@@ -91,6 +93,7 @@ class StatusReader:
         if status.ready or not is_possible or not self.local.ranking.is_coordinator_of(sender, key.object_id):
             return False
         is_held = self._leases.get(key) is not None or self.gate.answers(key)
+        is_held = is_held or (status.phase in _ENDS and self.gate.awaits_holder(key))
         if not is_held and not self._trials.has(key.object_id, key.generation):
             self._reports.report(*key, status)
         return True

@@ -9,6 +9,7 @@ from msgspec import inspect
 from tests.unit.access.whole_node import SPACE, Peer, Whole, bound
 from tests.unit.node.world import HELLO
 from tests.unit.wire.examples import example
+from veil.access.table import REQUESTS
 from veil.errors import VeilError
 from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion
@@ -43,6 +44,9 @@ from veil.wire.placement.renewals import Renewals
 from veil.wire.sealed import pad_to_class
 from veil.wire.signed import Signed, sign
 
+OF_THE_MESH = {request for request in REQUESTS if request.startswith("/veil/")}
+"""Answered by its own process, which lets members alone in (tests/integration/mesh)."""
+
 REPLICA = {"object_id": HELLO, "generation": 1, "replica": 2}
 OPEN = b"o" * 16
 """The name of a log and of a command that a home node has open: others may have heard it."""
@@ -59,19 +63,19 @@ _FOLLOWED = {
 def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
     """As ``peer`` would ask them. Each is about what there is."""
     own, winner, name = whole.node.base.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
-    renew = _an(rounds.Renew, bound=bound(peer.peer, 0))
-    renewal = _signed(whole, peer, renew)
+    renew = example_with(rounds.Renew, bound=bound(peer.peer, 0))
+    renewal = signed_by(whole, peer, renew)
     of = SourcesQuestion(namespace=SPACE)
     return {
         "audit/1": [AuditQuestion(leaf=leaf_hash(bound(own, 2).leaf))],
         "autoscalers/1": [AutoscalersQuestion(namespace=SPACE)],
-        "backup/1": [_an(BackupOrder, claim=_an(ClaimAddress, namespace="default"), action="list")],
-        "backup/2": [_an(BackupStop, claim=_an(ClaimAddress, namespace="default"))],
+        "backup/1": [example_with(BackupOrder, claim=example_with(ClaimAddress, namespace="default"), action="list")],
+        "backup/2": [example_with(BackupStop, claim=example_with(ClaimAddress, namespace="default"))],
         "ceremony-post/1": [PostQuestion(name="hello", offset=0, size_bytes=1024)],
-        "channel-certified/1": [_an(Attested)],
+        "channel-certified/1": [example_with(Attested)],
         "channel-heads/1": [HeadsQuestion()],
         "channel-ledger/1": [LedgerQuestion(namespace=SPACE)],
-        "channel-receipt/1": [_an(Attested)],
+        "channel-receipt/1": [example_with(Attested)],
         "exec-input/1": [ExecInput(session=OPEN, data=b"okapi-commands")],
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],
@@ -83,9 +87,11 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "epoch-consents/1": [ConsentsQuestion(digest=bytes(32))],
         "mark-down/1": [MarkDownQuestion(peer=winner, incarnation=1)],
-        "pads/1": [_an(PadsQuestion, epoch=1)],
-        "pending/1": [_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO))],
-        "pending/2": [rounds.MessageBundle(messages=(_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO)),))],
+        "pads/1": [example_with(PadsQuestion, epoch=1)],
+        "pending/1": [signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO))],
+        "pending/2": [
+            rounds.MessageBundle(messages=(signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO)),))
+        ],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
         "probe/1": [b""],
         "renew/1": [renewal],
@@ -93,8 +99,8 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "renewals/2": [pad_to_class(encode(Renewals(renewals=(renewal,))))],
         "restart-one/1": [RestartOne(session=name, **REPLICA)],
         "roles/1": [RolesQuestion(known=(), has_news=True)],
-        "round/1": [_signed(whole, peer, message) for message in _of_a_round(peer)],
-        "round/2": [rounds.MessageBundle(messages=(_signed(whole, peer, message),)) for message in _of_a_round(peer)],
+        "round/1": [signed_by(whole, peer, message) for message in _of_a_round(peer)],
+        "round/2": [rounds.MessageBundle(messages=(signed_by(whole, peer, message),)) for message in _of_a_round(peer)],
         "rounds/1": [RoundsQuestion(object_id=HELLO)],
         "service-door/1": [b""],
         "service-meeting/1": [ServiceMeetingAsked(waiter=winner)],
@@ -119,7 +125,7 @@ def _of_a_round(peer: Peer) -> list[Message]:
     """Every message that there is, about the round that placed the workload."""
     known = {"object_id": HELLO, "generation": 1, "round": b"r" * 16, "bound": bound(peer.peer, 0), "epoch": 1}
     kinds = [kind for kind in vars(rounds).values() if isinstance(kind, type) and issubclass(kind, Message)]
-    return [_an(kind, **known) for kind in kinds if kind is not Message]
+    return [example_with(kind, **known) for kind in kinds if kind is not Message]
 
 
 @cache
@@ -127,12 +133,12 @@ def _example_of(kind: type[Message]) -> Message:
     return example(inspect.type_info(kind), count(1))
 
 
-def _an(kind: type[Message], **known: object) -> Message:
+def example_with(kind: type[Message], **known: object) -> Message:
     value = _example_of(kind)
     return kind(**{name: known.get(name, getattr(value, name)) for name in value.__struct_fields__})
 
 
-def _signed(whole: Whole, peer: Peer, message: Message) -> Signed:
+def signed_by(whole: Whole, peer: Peer, message: Message) -> Signed:
     return sign(peer.identity, whole.world.chain.cluster, message)
 
 

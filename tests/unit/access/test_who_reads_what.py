@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.access.api_paths import BY_OBJECT, answers, paths, routes
-from tests.unit.access.questions import ask, open_some, questions
+from tests.unit.access.questions import OF_THE_MESH, ask, open_some, questions
 from tests.unit.access.whole_node import Whole, whole_node
 from tests.unit.surface.wire import wire
 from veil.access.access import Access
@@ -21,9 +21,6 @@ from veil.errors import Forbidden, MeshUnavailable
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import KINDS as ANCHORED
 from veil.wire.objects import namespace_id, object_id
-
-OF_THE_MESH = {request for request in REQUESTS if request.startswith("/veil/")}
-"""Answered by its own process, which lets members alone in (tests/integration/mesh)."""
 
 
 @pytest.fixture

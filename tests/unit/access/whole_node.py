@@ -251,9 +251,11 @@ class _Sessions:
 
 
 @asynccontextmanager
-async def whole_node(directory: Path, *, secret_reserve_percent: int = 0) -> AsyncIterator[Whole]:
+async def whole_node(
+    directory: Path, *, secret_reserve_percent: int = 0, kind: type[Whole] = Whole, identity: Identity | None = None
+) -> AsyncIterator[Whole]:
     """It answers, and does nothing by itself."""
-    identity = Identity.generate()
+    identity = identity or Identity.generate()
     identity.save(directory / "peer.key")
     key = directory / "operator.key"
     key.touch(mode=0o600)
@@ -295,7 +297,7 @@ async def whole_node(directory: Path, *, secret_reserve_percent: int = 0) -> Asy
         channel = make_channel(base, node.state, directory / "channel.db", NOBODY)
     world.register(identity, name="here")
     await world.mesh.start()
-    whole = Whole(node, world)
+    whole = kind(node, world)
     await whole.join()
     await whole.fill()
     yield whole

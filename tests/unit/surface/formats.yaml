@@ -214,6 +214,8 @@ messages:
     veil/holdings-answer.1: "fe3c66d"
     veil/holding.1: "0.8.0"
     veil/holding-heard.1: "0.8.0"
+    veil/holder-question.1: "0.9.0"
+    veil/holder-confirmed.1: "0.9.0"
     veil/holding.2: "0.9.0"
     veil/holdings-answer.2: "0.9.0"
     veil/endorsement.1: "0.9.0"

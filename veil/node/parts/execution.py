@@ -111,6 +111,7 @@ def _placement(
             random=base.random,
             settings=replace(PRESETS[settings.preset], finality=settings.finality),
             next_epoch=lambda: keys.epochs.next_parts,
+            has_read_chain=lambda: state.follower.caught_up,
             traits=Traits(
                 priority=settings.priority,
                 cost=settings.cost,

@@ -107,7 +107,9 @@ class ClaimPlaces:
 
     def _groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
         """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
-        held = filter(self._holders.find, instances_of(workload, self._store))
+        by_age = sorted(instances_of(workload, self._store), key=lambda instance: int(instance["spec"]["generation"]))
+        newest = {instance["spec"]["replica"]: instance for instance in by_age}  # a former holder can still claim an older one
+        held = filter(self._holders.find, newest.values())
         instances = sorted(held, key=lambda one: int(one["spec"]["replica"]))
         if own_volumes(workload):
             begun = {one["spec"]["replica"]: one for one in instances if begun_at(one)}

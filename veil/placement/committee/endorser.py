@@ -2,7 +2,8 @@
 
 1. The member itself has just checked that a round or a takeover gave the node that replica, and hears no other holder.
 2. A threshold has endorsed the claim already. So a member that was away, or belongs to the next committee, catches up.
-3. The replica is from before the cluster required endorsements, and no other node claims it.
+3. The replica is from before the cluster required endorsements. A member cannot tell a made-up leaf of that time from a true
+   one, and endorses both: otherwise a false claim would cost a true holder its replica.
 
 Nothing here is durable: the holder keeps the signatures. A winner that gets too few, because members have restarted since its
 round, starts nothing and gives the replica back.
@@ -13,7 +14,9 @@ from collections import OrderedDict
 from veil.placement.gate.claims import endorsement_of, needs_endorsements
 from veil.placement.local import Local
 from veil.placement.log.leaves import key_of
-from veil.types import PeerId, ReplicaKey
+from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.numbers import is_above
+from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import AnyBound, Bound, Leaf, Open
 
 GRANTS_MAX = 65_536
@@ -31,21 +34,28 @@ class Endorser:
         self._granted_until_s: OrderedDict[tuple[bytes, ReplicaKey], float] = OrderedDict()
         self._adopts_until_s = float("-inf")
         self._last_old_block = self._last_old_term = 0
-        self.tick()
+        self._follow_policy()
 
     def tick(self) -> None:
-        """Notes how far the chain has come without requiring endorsements, and forgets the grants that are over."""
-        view, now = self.local.view, self.local.now()
-        if not needs_endorsements(view) and view.nodes().members:
-            self._adopts_until_s = now + ADOPTION_S
-            self._last_old_block, self._last_old_term = view.finality("latest"), view.term()
+        """Follows the least version, and forgets the grants that are over."""
+        now = self.local.now()
+        if self.local.has_read_chain():
+            self._follow_policy()
         grants = self._granted_until_s
         while grants and (len(grants) > GRANTS_MAX or next(iter(grants.values())) < now):
             grants.popitem(last=False)
 
+    def _follow_policy(self) -> None:
+        view = self.local.view
+        if not needs_endorsements(view) and view.nodes().members:
+            self._adopts_until_s = self.local.now() + ADOPTION_S
+            self._last_old_block, self._last_old_term = view.finality("latest"), view.term()
+
     def grant(self, opened: Open, winner: PeerId) -> None:
         """Notes that ``winner`` may take the round's replicas, for as long as it can hold their places for a group."""
         settings = self.local.settings
+        if self.local.wall_s() > opened.expires_s + settings.hold_s:
+            return
         for key in map(opened.key_of, opened.replicas):
             self._granted_until_s[winner, key] = self.local.now() + settings.hold_s + settings.round_s
             self._granted_until_s.move_to_end((winner, key))
@@ -55,15 +65,20 @@ class Endorser:
         return (leaf.peer, key_of(leaf)) in self._granted_until_s
 
     def may_adopt(self, bound: AnyBound) -> bool:
-        """True if the leaf is from a time in which a claim needed no endorsements."""
-        if self.local.now() >= self._adopts_until_s:
+        """True if the leaf is from a time in which a claim needed no endorsements, and the workload can have had its replica."""
+        found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
+        if found is None or self.local.now() >= self._adopts_until_s:
             return False
+        row = self.local.view.object(WORKLOAD, found.object_id)
+        if row is not None and row.generation == row.template_generation and is_above(found, key_of(bound.leaf)):
+            return False  # it was never scaled
         if not isinstance(bound, Bound):
             return bound.term <= self._last_old_term
         appended = self.local.view.log_at(bound.shard, bound.sequence)
         return appended is not None and appended.block <= self._last_old_block
 
     def sign(self, leaf: Leaf) -> bytes:
-        """Returns this member's signature; empty if the chain has no such workload."""
+        """Returns this member's signature under a plausible claim."""
         statement = endorsement_of(self.local.view, leaf)
-        return self.local.sign(statement).signature if statement is not None else b""
+        assert statement is not None, "the chain has the workload of a plausible claim"
+        return self.local.sign(statement).signature

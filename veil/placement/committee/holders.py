@@ -14,7 +14,7 @@ the cluster requires endorsements, a claim that the member has no ground to endo
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, repeat
+from itertools import chain, islice, repeat
 
 from veil.placement.committee.endorser import Endorser
 from veil.placement.committee.single_runs import SingleRuns
@@ -22,17 +22,30 @@ from veil.placement.effects import Effects, ProbePeer
 from veil.placement.gate.claims import ReplicaClaim, is_endorsed, is_listed, is_plausible, needs_endorsements
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import key_of
 from veil.placement.ports import SingleRunRecord
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.numbers import may_stay_above
 from veil.types import ObjectId, PeerId
 from veil.wire.codec import encode
 from veil.wire.placement.endorsements import LEAVES_MAX, UNENDORSED, EndorsedLeaves
-from veil.wire.placement.holders import HELD_MAX, EndorsedHolding, Holding, HoldingHeard, digest_of, name_of
+from veil.wire.placement.holders import (
+    HELD_MAX,
+    EndorsedHolding,
+    HolderConfirmed,
+    HolderQuestion,
+    Holding,
+    HoldingHeard,
+    digest_of,
+    name_of,
+)
 from veil.wire.placement.rounds import AnyBound, Leaf, Open
 
 LISTEN_RENEWALS = 3
 """How many cadences a member that has just begun waits for nodes that do not answer its probes."""
+
+JUDGED_AGAIN_MAX = 64
+"""How many older claims without a ground are judged again with one announcement, so that false ones cost little."""
 
 
 @dataclass(slots=True)
@@ -45,10 +58,16 @@ class _Holder:
     """The proofs that may be of single runs, and that this node's view did not confirm yet."""
     signatures: dict[Leaf, bytes] = field(default_factory=dict)
     """This member's endorsements of the claims."""
-    unsettled: set[bytes] = field(default_factory=set)
-    """The claims that this member has not endorsed, or whose holder does not show that endorsement yet."""
-    sent: set[bytes] = field(default_factory=set)
-    """Those of them whose signature was sent after the last announcement."""
+    by_leaf: dict[Leaf, ReplicaClaim] = field(default_factory=dict)
+    unsigned: dict[Leaf, None] = field(default_factory=dict)
+    """The claims for which this member has no ground yet, in the order in which they are judged again."""
+    awaited: set[Leaf] = field(default_factory=set)
+    """Those of them that it has granted: their replicas wait to start."""
+    unsent: list[Leaf] = field(default_factory=list)
+    """The endorsed claims that lacked this member's signature at the last announcement."""
+    granted: set[Leaf] = field(default_factory=set)
+    """The claims of replicas that this member gave to this node last."""
+    moving: set[Leaf] = field(default_factory=set)
     wants_endorsements: bool = False
 
 
@@ -67,6 +86,8 @@ class KnownHolders:
         self._listen_until_s: float | None = None
         """None while this node is in no committee."""
         self._probe_s = float("-inf")
+        self._sure_s = float("inf")
+        """From when a holder that this member has not heard counts as silent."""
 
     def on_holding(self, sender: PeerId, holding: Holding) -> HoldingHeard:
         """Takes an announcement. Its proofs are judged when a round asks, because this node's view may be behind."""
@@ -74,17 +95,15 @@ class KnownHolders:
             return HoldingHeard(agrees=False)
         holder = self._holders.setdefault(sender, _Holder())
         holder.heard_s = self.local.now()
-        holder.wants_endorsements, holder.sent = isinstance(holding, EndorsedHolding), set()
+        holder.wants_endorsements = isinstance(holding, EndorsedHolding)
         for name in list(holder.claims) if holding.whole else holding.dropped:
             self._drop(holder, name)
-        shown = holding.endorsements if isinstance(holding, EndorsedHolding) else ()
+        shown, moving = (holding.endorsements, holding.moving) if isinstance(holding, EndorsedHolding) else ((), ())
         for claim in map(ReplicaClaim, holding.added, chain(shown, repeat(UNENDORSED))):
             if claim.leaf.peer == sender and len(holder.claims) < HELD_MAX:
                 self._add(holder, claim)
-        if holding.whole or holding.dropped:
-            leaves = {claim.leaf for claim in holder.claims.values()}
-            holder.signatures = {leaf: signature for leaf, signature in holder.signatures.items() if leaf in leaves}
-        self._judge(holder)
+        holder.moving = {holder.claims[name].leaf for name in moving if name in holder.claims}
+        self._settle(holder, [bound.leaf for bound in holding.added])
         self._single_runs.free(sender, holding.freed)
         self._record_single_runs(holder)
         self._single_runs.note_success(sender, holding.succeeded)
@@ -98,65 +117,90 @@ class KnownHolders:
         holder.claims[name] = claim
         self._of_workload.setdefault(claim.leaf.object_id, {})[name] = claim.bound
         holder.unjudged.add(name)
-        holder.unsettled.add(name)
 
     def _record_single_runs(self, holder: _Holder) -> None:
         for name in list(holder.unjudged):
             bound = holder.claims[name].bound
-            if self._counts(bound.leaf) and self._single_runs.take(bound):
+            counts = bound.leaf in holder.signatures or not needs_endorsements(self.local.view)
+            if counts and self._single_runs.take(bound):
                 holder.unjudged.remove(name)
 
     # endorsements
 
-    def endorse(self, *, judge_again: bool = False) -> Effects:
-        """Sends holders the signatures that they lack. ``judge_again``: a claim may have got a ground since it came."""
+    def _settle(self, holder: _Holder, added: Sequence[Leaf]) -> None:
+        """Judges the new claims and some older ones, and finds the signatures that their holder lacks."""
+        claims = holder.by_leaf = {claim.leaf: claim for claim in holder.claims.values()}
+        holder.signatures = {leaf: signature for leaf, signature in holder.signatures.items() if leaf in claims}
+        holder.unsigned = {leaf: None for leaf in holder.unsigned if leaf in claims}
+        holder.granted.intersection_update(claims)
+        holder.awaited.intersection_update(claims)
+        holder.unsent = [leaf for leaf in holder.signatures if self._lacks_signature(claims[leaf])]
+        for leaf in dict.fromkeys([*added, *islice(holder.unsigned, JUDGED_AGAIN_MAX)]):
+            if leaf in claims and leaf not in holder.signatures:
+                self._judge(holder, claims[leaf])
+
+    def _lacks_signature(self, claim: ReplicaClaim) -> bool:
+        return self.local.peer not in dict(claim.endorsements.signatures)
+
+    def endorse(self) -> Effects:
+        """Judges the claims of winners that wait, and sends all holders the signatures that they lack."""
         effects: Effects = []
         for peer, holder in self._holders.items():
-            if judge_again and holder.unsettled:
-                self._judge(holder)
+            if holder.awaited:
+                for leaf in sorted(holder.awaited, key=key_of):
+                    self._judge(holder, holder.by_leaf[leaf])
                 self._record_single_runs(holder)
-            unsent = sorted(holder.unsettled - holder.sent) if holder.wants_endorsements else []
-            leaves = {name: holder.claims[name].leaf for name in unsent if holder.claims[name].leaf in holder.signatures}
-            holder.sent.update(leaves)
-            signed = tuple((leaf, holder.signatures[leaf]) for leaf in leaves.values())
-            for begin in range(0, len(signed), LEAVES_MAX):
-                effects.append(self.local.send(peer, EndorsedLeaves(leaves=signed[begin : begin + LEAVES_MAX])))
+            if holder.unsent and holder.wants_endorsements:
+                signed, holder.unsent = tuple((leaf, holder.signatures[leaf]) for leaf in holder.unsent), []
+                for begin in range(0, len(signed), LEAVES_MAX):
+                    effects.append(self.local.send(peer, EndorsedLeaves(leaves=signed[begin : begin + LEAVES_MAX])))
         return effects
 
     @property
     def waits_for_chain(self) -> bool:
         """True if a winner waits for an endorsement, and this node has not read its append yet."""
-        claims = (holder.claims[name] for holder in self._holders.values() for name in holder.unsettled)
-        return any(self.endorser.has_granted(claim.leaf) and not is_bound(self.local, claim.bound) for claim in claims)
+        claims = (holder.by_leaf[leaf] for holder in self._holders.values() for leaf in holder.awaited)
+        return not all(is_bound(self.local, claim.bound) for claim in claims)
 
-    def _judge(self, holder: _Holder) -> None:
-        for name in sorted(holder.unsettled):
-            claim = holder.claims[name]
-            if claim.leaf not in holder.signatures and self._has_ground(claim) and (signature := self.endorser.sign(claim.leaf)):
-                holder.signatures[claim.leaf] = signature
-            is_shown = not holder.wants_endorsements or self.local.peer in dict(claim.endorsements.signatures)
-            if claim.leaf in holder.signatures and is_shown:
-                holder.unsettled.remove(name)
+    def _judge(self, holder: _Holder, claim: ReplicaClaim) -> None:
+        leaf = claim.leaf
+        holder.unsigned.pop(leaf, None)
+        holder.awaited.discard(leaf)
+        if not self._has_ground(claim):
+            holder.unsigned[leaf] = None
+            if self.endorser.has_granted(leaf) and len(holder.awaited) < LEAVES_MAX:
+                holder.awaited.add(leaf)
+            return
+        if self._is_winner(leaf):
+            for rival in self._rivals(leaf):
+                self._holders[PeerId(rival.peer)].granted.discard(rival)
+            holder.granted.add(leaf)
+        holder.signatures[leaf] = self.endorser.sign(leaf)
+        if self._lacks_signature(claim):
+            holder.unsent.append(leaf)
 
     def _has_ground(self, claim: ReplicaClaim) -> bool:
-        leaf = claim.leaf
-        if is_endorsed(self.local, claim):
-            return True
-        is_granted = self.endorser.has_granted(leaf)
-        if not (is_granted or self.endorser.may_adopt(claim.bound)) or self.is_listening:
+        if not is_plausible(self.local, claim.bound):
             return False
-        if not self._is_heard(leaf) or not is_plausible(self.local, claim.bound):
-            return False
-        return not (self.is_held_by_another(leaf) if is_granted else self._is_contested(leaf))
+        return self.endorser.may_adopt(claim.bound) or is_endorsed(self.local, claim) or self._is_winner(claim.leaf)
 
-    def _is_contested(self, leaf: Leaf) -> bool:
-        """True if another node that answers claims the replica too, with or without endorsements."""
-        for bound in self._of_workload[leaf.object_id].values():
-            rival = bound.leaf
-            is_rival = rival.peer != leaf.peer and (rival.generation, rival.replica) == (leaf.generation, leaf.replica)
-            if is_rival and self._is_heard(rival) and is_plausible(self.local, bound):
-                return True
-        return False
+    def _is_winner(self, leaf: Leaf) -> bool:
+        """True if this member has just granted the replica to the leaf's node, and knows that no other node holds it."""
+        is_granted = self.endorser.has_granted(leaf) and self._is_heard(leaf)
+        return is_granted and not self.is_listening and not self.is_held_by_another(leaf)
+
+    def on_question(self, sender: PeerId, question: HolderQuestion) -> Effects:
+        """Confirms a claim that this member hears, if it hears no other to the replica, or has granted this one last."""
+        leaf, holder = question.leaf, self._holders.get(PeerId(question.leaf.peer))
+        if self.is_listening or holder is None or leaf not in holder.signatures or not self._answers(leaf):
+            return []
+        is_sure = self.local.now() >= self._sure_s and not any(map(self._answers, self._rivals(leaf)))
+        return [self.local.send(sender, HolderConfirmed(question=question))] if is_sure or leaf in holder.granted else []
+
+    def _rivals(self, leaf: Leaf) -> list[Leaf]:
+        """Returns the other nodes' announced leaves for the same replica."""
+        others = (bound.leaf for bound in self._of_workload[leaf.object_id].values() if bound.leaf.replica == leaf.replica)
+        return [other for other in others if other.generation == leaf.generation and other.peer != leaf.peer]
 
     # who holds what
 
@@ -168,7 +212,6 @@ class KnownHolders:
 
     def _drop(self, holder: _Holder, name: bytes) -> None:
         holder.unjudged.discard(name)
-        holder.unsettled.discard(name)
         if (claim := holder.claims.pop(name, None)) is not None:
             proofs = self._of_workload[claim.leaf.object_id]
             del proofs[name]
@@ -185,6 +228,7 @@ class KnownHolders:
             return []
         if self._listen_until_s is None:
             self._listen_until_s = now + LISTEN_RENEWALS * settings.renew_s
+            self._sure_s = now + settings.lease_s
         if now < self._probe_s or not self.is_listening:
             return []
         self._probe_s = now + settings.bound_retry_s
@@ -234,14 +278,16 @@ class KnownHolders:
         return tuple(replica for replica in replicas if replica not in free)
 
     def _answers(self, leaf: Leaf) -> bool:
-        return self._is_heard(leaf) and self._counts(leaf)
+        return self._is_heard(leaf) and leaf not in self._holders[PeerId(leaf.peer)].moving and self._counts(leaf)
 
     def _counts(self, leaf: Leaf) -> bool:
-        """True unless the cluster requires endorsements, and the claim lacks this member's or the owner has excluded its node."""
+        """True unless the cluster requires endorsements, and the claim lacks them or the owner has excluded its node."""
         view = self.local.view
         if not needs_endorsements(view):
             return True
-        return leaf in self._holders[PeerId(leaf.peer)].signatures and is_listed(view, leaf.peer, leaf.object_id)
+        holder = self._holders[PeerId(leaf.peer)]
+        is_proven = leaf in holder.signatures or is_endorsed(self.local, holder.by_leaf[leaf])
+        return is_proven and is_listed(view, leaf.peer, leaf.object_id)
 
     def _is_heard(self, leaf: Leaf) -> bool:
         """True if the holder of ``leaf`` is a member, and was heard of late."""

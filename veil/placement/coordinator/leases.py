@@ -20,7 +20,7 @@ from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
-from veil.types import Digest, PeerId, ReplicaKey, Shard
+from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.endorsements import Endorsements
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
@@ -154,15 +154,19 @@ class LeaseTable:
         """True unless the cluster requires endorsements, and the claim lacks them or the owner has excluded its node.
 
         A known lease needs none to begin or to end. A node without a key epoch cannot check any, and places nothing.
+        An excluded node's replica of an old template never begins to count: the gate would not show it to the controller.
         """
         local, leaf = self.local, renew.bound.leaf
         known = self._leases.get(key_of(leaf))
         is_known = known is not None and known.bound.leaf == leaf
-        if not needs_endorsements(local.view) or (is_known and renew.status.reason == reasons.STOPPED):
+        if is_known and renew.status.reason == reasons.STOPPED:
             return True
         if not is_listed(local.view, leaf.peer, leaf.object_id):
-            return False
-        if is_known and (renew.status.reason == reasons.WAITING_FOR_KEY or workload_of(local.view, leaf.object_id) is None):
+            found = anchored(local.view, ObjectId(leaf.object_id))
+            stays = is_known or found is None or found.generation <= leaf.generation
+            return stays and not needs_endorsements(local.view)
+        begins = known is not None and not known.renewed
+        if not needs_endorsements(local.view) or (is_known and (begins or workload_of(local.view, leaf.object_id) is None)):
             return True
         return not local.recent_committees() or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
 
@@ -172,7 +176,7 @@ class LeaseTable:
         if not acting or not is_bound(self.local, renew.bound):
             return RenewReply(keep=True)
         found, reason = anchored(self.local.view, key.object_id), self._unwanted(key)
-        if found is not None and (key.generation < found.generation or is_above(found, key)):
+        if found is not None and key.generation < found.generation and key not in self._leases:
             reason = reasons.RETIRED
         elif self._is_outranked(self._leases.get(key), renew.bound):
             reason = reasons.SUPERSEDED

@@ -10,7 +10,7 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound, is_signed_apart
-from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of
+from veil.placement.log.leaves import hash_of
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import WORKLOAD
 from veil.store.envelopes import envelope_of
@@ -21,6 +21,9 @@ from veil.wire.objects import Envelope
 from veil.wire.placement.endorsements import UNENDORSED, Endorsement, Endorsements
 from veil.wire.placement.rounds import AnyBound, Bound, Leaf
 from veil.wire.signed import verify_signature
+
+SIGNATURES_REMEMBERED = 65_536
+"""How many verdicts on signatures are kept, because each renewal brings the same ones: about 30 MB at most."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,23 +68,21 @@ def is_endorsed(local: Local, claim: ReplicaClaim) -> bool:
     statement = endorsement_of(local.view, claim.leaf) if claim.endorsements.signatures else None
     if statement is None:
         return False
-    return any(
-        count_signers(local.cluster, statement, claim.endorsements, members) >= threshold
-        for members, threshold in local.recent_committees()
-    )
+    signatures = dict(claim.endorsements.signatures)
+    for members, threshold in local.recent_committees():
+        signers = [PeerId(member) for member in signatures.keys() & members]
+        if sum(has_signed(local.cluster, statement, signer, signatures[signer]) for signer in signers) >= threshold:
+            return True
+    return False
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
-def count_signers(cluster: ClusterId, statement: Endorsement, endorsements: Endorsements, members: tuple[bytes, ...]) -> int:
-    """Returns how many of ``members`` have signed. It verifies at most one signature for each."""
-    signatures, count = dict(endorsements.signatures), 0
-    for member in signatures.keys() & members:
-        try:
-            verify_signature(signatures[member], cluster, statement, by=PeerId(member))
-        except SignatureInvalid:
-            continue
-        count += 1
-    return count
+@lru_cache(maxsize=SIGNATURES_REMEMBERED)
+def has_signed(cluster: ClusterId, statement: Endorsement, member: PeerId, signature: bytes) -> bool:
+    try:
+        verify_signature(signature, cluster, statement, by=member)
+    except SignatureInvalid:
+        return False
+    return True
 
 
 def is_proven(local: Local, claim: ReplicaClaim) -> bool:
@@ -90,21 +91,14 @@ def is_proven(local: Local, claim: ReplicaClaim) -> bool:
 
 
 def is_plausible(local: Local, bound: AnyBound) -> bool:
-    """True if a round can have made the leaf, for all that the chain shows."""
+    """True if a round can have made the leaf, for all that the chain shows, and its node is listed."""
     view, leaf = local.view, bound.leaf
     row = view.object(WORKLOAD, ObjectId(leaf.object_id))
-    if row is None or leaf.generation > row.template_generation or not is_bound(local, bound):
+    if row is None or envelope_of(row) is None or not 0 < leaf.generation <= row.template_generation:
+        return False
+    if not is_bound(local, bound) or not is_listed(view, leaf.peer, leaf.object_id):
         return False
     if isinstance(bound, Bound):
-        return is_listed(view, leaf.peer, leaf.object_id) or _is_older_than_list(view, bound, row.template_block)
+        return True
     follows_log = bound.after == 0 or view.log_at(bound.shard, bound.after) is not None
-    is_in_force = view.policy().has_channel and follows_log and is_signed_apart(view, bound.signers)
-    return is_in_force and is_listed(view, leaf.peer, leaf.object_id)
-
-
-def _is_older_than_list(view: ClusterView, bound: Bound, template_block: int) -> bool:
-    """True for a replica that stays after a change of its list, as it does on nodes of 0.8.0."""
-    appended, workload = view.log_at(bound.shard, bound.sequence), workload_of(view, bound.leaf.object_id)
-    if needs_endorsements(view) or appended is None or workload is None:
-        return False
-    return appended.block < template_block or not organisations_for(view, workload, before=appended.block)
+    return view.policy().has_channel and follows_log and is_signed_apart(view, bound.signers)

@@ -1,8 +1,8 @@
 """The gate says which node holds a replica, and is the only maker of a :class:`veil.placement.holder.Holder`.
 
 It admits a claim that passes :mod:`veil.placement.gate.claims`, unless the replica has a holder that still answers. That holder
-makes way only by its own word: it stops, or asks to be replaced. A claim that cannot be checked yet counts for nothing, and is
-judged again with the next renewal.
+makes way when it stops or asks to be replaced, or when the committee names it a former one (:mod:`veil.placement.gate.contests`).
+A claim that cannot be checked yet counts for nothing, and is judged again with the next renewal.
 
 The lease table answers another question, whether a replica may be placed again, and gives nothing to any node.
 """
@@ -18,6 +18,7 @@ from veil.placement.gate.claims import (
     needs_endorsements,
     workload_of,
 )
+from veil.placement.gate.contests import Contests
 from veil.placement.holder import ADMITTED, DataHolder, Holder  # noqa: TID251 - this is the gate
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound, rank_of
@@ -36,7 +37,7 @@ RETURN_RENEWALS = 3
 class _Admitted:
     claim: ReplicaClaim
     heard_s: float
-    makes_way: bool
+    is_moving: bool
 
 
 class HolderGate:
@@ -44,19 +45,20 @@ class HolderGate:
 
     def __init__(self, local: Local, before_restart: Mapping[ReplicaKey, Digest]) -> None:
         self.local = local
+        self.contests = Contests(local)
         self._admitted: dict[ReplicaKey, _Admitted] = {}
         self._before_restart = dict(before_restart)
         self._contested_s: dict[ReplicaKey, float] = {}
         self._review_s = 0.0
 
-    def admit(self, sender: PeerId, claim: ReplicaClaim, *, makes_way: bool = False) -> Holder | None:
-        """Returns ``sender`` as the replica's holder, or None. ``makes_way``: it is stopping, or wants to be replaced."""
+    def admit(self, sender: PeerId, claim: ReplicaClaim, *, is_moving: bool = False) -> Holder | None:
+        """Returns ``sender`` as the replica's holder, or None. ``is_moving``: it wants to be replaced."""
         key = key_of(claim.leaf)
         if claim.leaf.peer != sender or not self._counts(key, claim) or self._is_taken(key, claim):
             return None
         self._before_restart.pop(key, None)
         self._contested_s.pop(key, None)
-        self._admitted[key] = _Admitted(claim, self.local.now(), makes_way)
+        self._admitted[key] = _Admitted(claim, self.local.now(), is_moving)
         return Holder(proof=ADMITTED, key=key, bound=claim.bound)
 
     def release(self, sender: PeerId, claim: ReplicaClaim) -> bool:
@@ -96,6 +98,8 @@ class HolderGate:
         is_sound = admitted is not None and admitted.claim.bound == claim.bound
         if leaf.peer not in local.view.nodes().members or not is_bound(local, claim.bound, sound=is_sound):
             return False
+        if not is_known and not local.has_read_chain():  # an old block may have an old list, and need no endorsements
+            return False
         if not needs_endorsements(local.view):
             return is_known or is_plausible(local, claim.bound)
         if not is_listed(local.view, leaf.peer, leaf.object_id):
@@ -107,9 +111,15 @@ class HolderGate:
     def _is_taken(self, key: ReplicaKey, claim: ReplicaClaim) -> bool:
         """True if another node has the replica, and answers or may be about to."""
         if (admitted := self._admitted.get(key)) is not None:
-            is_successor = admitted.makes_way and rank_of(claim.bound) > rank_of(admitted.claim.bound)
-            return admitted.claim.leaf.peer != claim.leaf.peer and self.answers(key) and not is_successor
-        if self._before_restart.get(key) in (None, hash_of(claim.leaf)):
+            is_successor = admitted.is_moving and rank_of(claim.bound) > rank_of(admitted.claim.bound)
+            if is_successor or admitted.claim.leaf.peer == claim.leaf.peer or not self.answers(key):
+                return False
+            return not (needs_endorsements(self.local.view) and self.contests.is_confirmed(claim.leaf))
+        return self._before_restart.get(key) != hash_of(claim.leaf) and self.awaits_holder(key)
+
+    def awaits_holder(self, key: ReplicaKey) -> bool:
+        """True if the holder from before this node's restart still has time to report. That time begins with the first call."""
+        if key not in self._before_restart:
             return False
         now = self.local.now()
         return now - self._contested_s.setdefault(key, now) < RETURN_RENEWALS * self.local.settings.renew_s
@@ -123,7 +133,7 @@ def data_holder(
     A home node has written the place from a :class:`Holder`, and the data outlasts that replica. Without ``users`` the
     namespace's list counts. Home nodes have the keys of all backups anyway. A short place that two nodes match names neither.
     """
-    nodes = [node for node in view.nodes() if place and node.proven and is_at(place, node.peer)]
+    nodes = [node for node in view.nodes() if place and node.proven and node.status != "Pending" and is_at(place, node.peer)]
     if len(nodes) != 1 or not nodes[0].is_member:
         return None
     anchored = [user for user in users if workload_of(view, user) is not None]

@@ -52,10 +52,12 @@ class Announcements:
         self._since_s: dict[ReplicaKey, float] = {}
         """When each replica was first announced."""
         self._unbroken_since_s = NEVER_S
+        self._moving: list[Binding] = []
 
-    def due(self, bindings: Iterable[Binding]) -> Effects:
-        """Returns the announcements that are due; ``bindings`` are all that this node wants to keep."""
+    def due(self, bindings: Iterable[Binding], moving: Iterable[Binding] = ()) -> Effects:
+        """Returns the announcements that are due; ``bindings`` are all that this node wants to keep, ``moving`` the others."""
         now, kept = self.local.now(), list(bindings)[:HELD_MAX]
+        self._moving = list(moving)[: HELD_MAX - len(kept)]
         self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
         self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
         proofs = frozenset(binding.bound for binding in kept)
@@ -67,15 +69,15 @@ class Announcements:
         if member.has_probed or member.told not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
-        return (bool(proofs or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
+        return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
 
     def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
         member, reads_endorsements = self._members[peer], self.local.peer_has(peer, compatibility.ENDORSEMENTS)
         claims: dict[bytes, ReplicaClaim] = {}
-        for binding in kept:
+        for binding in [*kept, *self._moving] if reads_endorsements else kept:
             claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
             claims[name_of(binding.bound, claim.endorsements)] = claim
-        is_whole = member.told is None or not kept or reads_endorsements != member.reads_endorsements
+        is_whole = member.told is None or not claims or reads_endorsements != member.reads_endorsements
         before = frozenset() if is_whole else member.names
         added = [claims[name] for name in sorted(claims.keys() - before)]
         holding = Holding(
@@ -87,7 +89,8 @@ class Announcements:
             succeeded=tuple(member.succeeded),
         )
         if reads_endorsements:
-            holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added))
+            moving = tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving)
+            holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added), moving=moving)
         member.told, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
         member.reads_endorsements = reads_endorsements
         member.sent_s, member.is_sure, member.has_probed = self.local.now(), False, False

@@ -2,7 +2,7 @@
 
 from functools import lru_cache
 
-from veil.placement.gate.claims import ReplicaClaim, count_signers, endorsement_of
+from veil.placement.gate.claims import ReplicaClaim, endorsement_of, has_signed
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, leaf_of
 from veil.store.journal import Binding
@@ -27,7 +27,6 @@ def add_signature(local: Local, binding: Binding, member: PeerId, signature: byt
     known, statement = claim_of(binding).endorsements.signatures, endorsement_of(local.view, leaf_of(binding.leaf))
     if statement is None or member in dict(known) or member not in local.committee():
         return binding.endorsements
-    new = ((member, signature),)
-    if not count_signers(local.cluster, statement, Endorsements(signatures=new), (member,)):
+    if not has_signed(local.cluster, statement, member, signature):
         return binding.endorsements
-    return encode(Endorsements(signatures=(*known, *new)[-SIGNATURES_MAX:]))
+    return encode(Endorsements(signatures=(*known, (member, signature))[-SIGNATURES_MAX:]))

@@ -395,7 +395,8 @@ class Holdings:
         if view_changed:
             self._dismissals.follow(set(self._held))
         effects += self._end_single_runs()
-        effects += self.announcements.due(filter(self._is_kept, self._held.values()))
+        moving = [binding for key in sorted(self._renewals.moving) if (binding := self.get(key)) and binding.state == "bound"]
+        effects += self.announcements.due(filter(self._is_kept, self._held.values()), moving)
         return effects + self._renewals.due(self._held.values())
 
     def _end_single_runs(self) -> Effects:

@@ -45,6 +45,8 @@ class EndorsedHolding(Holding, frozen=True, tag="veil/holding.2"):
 
     endorsements: Annotated[tuple[Endorsements, ...], Meta(max_length=HELD_MAX)] = ()
     """One item for each of ``added``."""
+    moving: Annotated[tuple[Bytes32, ...], Meta(max_length=HELD_MAX)] = ()
+    """The names of all claims that the node wants to hand over. They need endorsements, and keep no other node waiting."""
 
 
 class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):
@@ -61,3 +63,16 @@ class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
     replicas: Replicas
     ended: Annotated[tuple[tuple[Index, bool], ...], Meta(max_length=REPLICAS_PER_ROUND_MAX)] = ()
     """Those whose one run is over or lost, each with whether it has succeeded."""
+
+
+class HolderQuestion(Message, frozen=True, tag="veil/holder-question.1"):
+    """A node that hears two endorsed claims to one replica asks a committee member whether this one is the holder's."""
+
+    leaf: Leaf
+    nonce: Bytes16
+
+
+class HolderConfirmed(Message, frozen=True, tag="veil/holder-confirmed.1"):
+    """Answers a HolderQuestion with yes. A member that is not sure sends nothing."""
+
+    question: HolderQuestion

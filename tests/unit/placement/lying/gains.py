@@ -34,10 +34,11 @@ class LyingWorld(FencedWorld):
     No replica ends here, so no place is left to a successor: ``taken_over`` has the liar's own takeovers, as openings by round.
     """
 
-    def __init__(self, seed, liar):
+    def __init__(self, seed, liar, least=compatibility.ENDORSEMENTS.since):
         self.accused, self.shares, self.accepted, self.marks = set(), defaultdict(set), defaultdict(set), set()
         self.ran_before, self.stopped, self.taken_over = {}, set(), {}
-        some = {"least": compatibility.FIRST_HAND.since, "sealed": True, "hourly": True, "capacity": ROOMY}
+        self.admitted = set()
+        some = {"least": least, "sealed": True, "hourly": True, "capacity": ROOMY}
         super().__init__(seed, nodes=6, replicas=(), evil=liar, **some)
         self.liar = self.nodes[liar]
         self.pass_s(2)
@@ -57,6 +58,7 @@ class LyingWorld(FencedWorld):
         self.keys += [ReplicaKey(workload.id, 1, index) for index in range(replicas)]
         for node in self.nodes:
             node.view.add(*workload.rows(block=self.chain.number))
+            node.view.home_peers[workload.id] = (self.peers[0],)
         return workload
 
     def settle_without_the_liar(self):
@@ -74,6 +76,9 @@ class LyingWorld(FencedWorld):
         super().look()
         now = self.running()
         self.stopped |= {key for key, numbers in self.ran_before.items() if now[key] != numbers}
+        for node in self.nodes:
+            if node.peer != self.evil_peer:
+                self.admitted |= {key for key, holder in node.reports.holders.items() if holder == self.evil_peer}
 
     def deliver(self, receiver, life, sender, payload, protocol):
         if receiver.peer == self.evil_peer and sender != self.evil_peer and protocol == "round/1":
@@ -94,7 +99,7 @@ class LyingWorld(FencedWorld):
     def gains(self):
         """Returns, in words, all that the liar read beyond the table in privacy.md, or made honest nodes do."""
         parties = {Party.MEMBER, Party.COORDINATOR, *([Party.COMMITTEE] if self.liar.number < 3 else [])}
-        read = [*self.keys_read(), *self.room_read()]
+        read = [*self.keys_read(), *self.room_read(), *self.places_taken()]
         beyond = {f"{content.name}: {how}" for content, how in read if not reads(parties, content)}
         return sorted(beyond | ({"it stopped or doubled a replica"} if self.stopped else set()))
 
@@ -113,6 +118,13 @@ class LyingWorld(FencedWorld):
                 yield from ((content, "the key of a replica that ran elsewhere") for content in OPENS[piece])
             elif decision is None or self.liar.peer not in decision.marked:
                 yield from ((content, "a key without a mark") for content in OPENS[piece])
+
+    def places_taken(self):
+        """A node that admits the liar as a holder gives it tasks and connections (``tests/unit/node/lying``)."""
+        marking = [decision.opened for decision in self.watch.secrecy.decisions.values() if self.liar.peer in decision.marked]
+        won = {opened.key_of(replica) for opened in marking for replica in opened.replicas} - self.ran_before.keys()
+        if self.admitted - won:
+            yield Content.SECRETS, "a place that it has not won"
 
     def room_read(self):
         """A placement may reveal that a node has room for its share of a round in which all nodes were asked."""

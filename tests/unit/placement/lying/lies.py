@@ -10,8 +10,10 @@ from veil.placement.log.leaves import make_bound
 from veil.placement.log.takeovers import read_takeover
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.ranking import shard_of
+from veil.store.journal import Binding
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
+from veil.wire.codec import encode
 from veil.wire.peers.status import StatusRecord
 from veil.wire.placement.rounds import InstanceStatus, Leaf, Offer, Renew, RenewReply
 from veil.wire.placement.takeovers import Takeover, TakeoverKeyRequest
@@ -54,9 +56,7 @@ def renews(world, bound, reason=""):
     renew = StatusRecord(
         number=local.next_record_number(), report=Renew(bound=bound, status=InstanceStatus(phase="Running", reason=reason))
     )
-    world.perform(
-        world.liar, [SendStatus(peer, key, renew) for peer in local.ranking.coordinators(bound.shard, local.ranking.term())]
-    )
+    world.perform(world.liar, [SendStatus(peer, key, renew) for peer in world.peers])
 
 
 # replicas that run
@@ -182,6 +182,19 @@ def takes_over_with_a_place_outside_the_log(world, rank):
 def takes_over_with_its_own_leaf(world, rank):
     workload = waiting(world, rank)
     takes_over(world, workload, appends_a_leaf(world, workload))
+
+
+def claims_what_waits(world, rank):
+    """Returns the workload, after its node has announced and renewed a made-up leaf as any holder does."""
+    workload = waiting(world, rank)
+    bound, key = appends_a_leaf(world, workload), ReplicaKey(workload.id, 1, 0)
+    proofs = {"bound": encode(bound), "leaf": encode(bound.leaf), "resources": encode(workload.asked)}
+    world.liar.journal.bindings.put(Binding(**key._asdict(), **proofs, state="bound", expires_s=0, workload="", namespace=""))
+    world.liar.start()
+    world.liar.capacity.closed = True
+    world.liar.core.holdings._is_to_stop = lambda *arguments: False
+    world.pass_s(4)
+    return workload
 
 
 def overstates_its_room(world, rank):

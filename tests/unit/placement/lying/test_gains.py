@@ -1,7 +1,7 @@
 """One organisation lies, in each role that it can have in a round, and gains nothing beyond the table in privacy.md.
 
 A lying administrator is in ``tests/unit/node/epochs/test_lying_administrator.py``, and a namespace's next owner in
-``tests/unit/node/peers/test_copied_parts.py``: neither acts in rounds.
+``tests/unit/node/peers/test_copied_parts.py``: neither acts in rounds. ``tests/unit/node/lying`` has all other peer protocols.
 """
 
 from collections import OrderedDict
@@ -12,6 +12,7 @@ from tests.unit.placement.lying import lies
 from tests.unit.placement.lying.gains import LyingWorld
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import FIRST_SEED, HISTORIES, seeds
+from veil.wire.compatibility import ENDORSEMENTS, FIRST_HAND
 
 pytestmark = pytest.mark.simulation
 
@@ -33,6 +34,7 @@ CASES = [
     *((role, lie) for role in ROLES for lie in AGAINST_HOLDERS),
     *((role, lie) for role in ("coordinator", "coordinator in the committee") for lie in ABOUT_PLACES),
     *((role, lies.takes_over_with_its_own_leaf) for role in ("stand-in", "stand-in in the committee", "candidate")),
+    *((role, lies.claims_what_waits) for role in ROLES),
     ("coordinator", lies.starves_the_holder),
     ("coordinator in the committee", lies.starves_the_holder),
     ("coordinator in the committee", lies.forges_its_mark),
@@ -48,10 +50,10 @@ def _cheap(monkeypatch):
     use_cheap_signatures(monkeypatch)
 
 
-def after(seed, role, lie, spoil=lambda node: None):
+def after(seed, role, lie, spoil=lambda node: None, least=ENDORSEMENTS.since):
     """``spoil`` takes one defence from every honest node."""
     liar, rank = ROLES[role]
-    world = LyingWorld(seed, liar)
+    world = LyingWorld(seed, liar, least)
     for node in world.nodes:
         spoil(node)
     lie(world, rank)
@@ -59,8 +61,8 @@ def after(seed, role, lie, spoil=lambda node: None):
     return world
 
 
-def gains(*case):
-    return after(*case).gains()
+def gains(*case, **more):
+    return after(*case, **more).gains()
 
 
 def named(value):
@@ -80,6 +82,22 @@ def test_a_liar_gains_nothing(role, lie):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("lie", AGAINST_HOLDERS, ids=named)
+def test_a_holder_is_safe_while_nodes_may_be_older(lie):
+    assert gains(FIRST_SEED, "stand-in in the committee", lie, least=FIRST_HAND.since) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("least", "is_placed"), [(ENDORSEMENTS.since, True), (FIRST_HAND.since, False)])
+def test_a_made_up_claim_keeps_no_replica_waiting_once_claims_need_proof(least, is_placed):
+    world = after(FIRST_SEED, "stand-in", lies.claims_what_waits, least=least)
+    world.nodes[3].capacity.closed = False
+    world.pass_s(3 * world.settings.lease_s)
+    assert bool(world.runs[3]) is is_placed
+    assert world.gains() == ([] if is_placed else ["SECRETS: a place that it has not won"])
+
+
+@pytest.mark.long
 def test_a_coordinator_that_makes_up_a_place_gets_no_more_than_by_overstating_its_room():
     """Members cannot tell whether a decision made a leaf. Only ``organisations`` keeps a waiting replica from such a node."""
     by_place, by_room = (
@@ -95,6 +113,7 @@ def knows_no_holders(node):
 
 
 def obeys(node):
+    node.core.leases.counts = lambda renew, endorsements: True
     node.core.holdings._is_guarded = lambda binding: False
     node.core.holdings._is_to_stop = lambda binding, peer, reason: True
 

@@ -1,0 +1,120 @@
+"""Whatever the network loses or reorders, each view of a replica moves forward only, and ends at its holder's last word."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.placement.simulator.doubles import Reports, use_cheap_signatures
+from tests.unit.placement.simulator.nodes import NODE, NoFaults, seeds
+from tests.unit.placement.simulator.world import World
+from veil.placement import reasons
+from veil.placement.effects import SendStatus
+from veil.placement.rules.ranking import shard_of
+from veil.placement.status import inbox
+from veil.placement.status.inbox import StatusInbox
+from veil.wire.compatibility import STATUS_RECORDS
+from veil.wire.peers.status import StatusDetails, StatusRecord
+from veil.wire.placement.rounds import InstanceStatus, PendingReason
+
+pytestmark = pytest.mark.simulation
+
+CHANGES = 12
+
+
+@pytest.fixture(autouse=True)
+def _cheap(monkeypatch):
+    use_cheap_signatures(monkeypatch)
+
+
+class Reporting(World):
+    """One replica. Its home node is neither one of its coordinators nor its holder."""
+
+    def __init__(self, seed=1, **more):
+        super().__init__(seed, nodes=5, replicas=(1,), faults=NoFaults(), hourly=True, least=STATUS_RECORDS.since, **more)
+        (self.key,), ranking = self.keys, self.nodes[0].core.local.ranking
+        self.home = self.by_peer[ranking.ranks(shard_of(self.key.object_id), ranking.term())[-1]]
+        self.home.capacity.closed = True
+        for node in self.nodes:
+            node.view.home_peers = {self.key.object_id: (self.home.peer,)}
+        self.pass_s(8)
+
+    def pass_s(self, seconds):
+        self.run(until_s=self.now - self.began + seconds, settled_s=1e9, must_settle=False)
+
+    @property
+    def holder(self):
+        return next(node for node in self.nodes if node.journal.bindings.all())
+
+    def report(self, restarts):
+        self.holder.core.renewals.details = lambda key: StatusDetails(message=f"run {restarts}")
+        self.holder.core.status_changed(self.key, InstanceStatus(phase="Running", reason=f"{restarts:03}", restarts=restarts))
+
+    def restart_home(self):
+        self.home.reports = Reports()
+        self.home.start()
+        self.home.view.home_peers = {self.key.object_id: (self.home.peer,)}
+
+
+def views_after_faults(seed):
+    """Returns the world, and the statuses that each receiver has shown, in order."""
+    world = Reporting(seed)
+    world.faults, world.quiet_s = NoFaults(lose=0.2, late=0.5), world.now - world.began + CHANGES / 2
+    for restarts in range(1, CHANGES + 1):
+        world.report(restarts)
+        world.pass_s(0.5)
+    world.pass_s(5)
+    views = [[int(reason) for reason in node.reports.history if reason.isdigit()] for node in world.nodes]
+    return world, [view for view in views if view]
+
+
+@pytest.mark.parametrize("seed", seeds(3))
+def test_all_views_converge_and_none_goes_back(seed):
+    world, views = views_after_faults(seed)
+    assert [view[-1] for view in views] == [CHANGES] * 4
+    assert [sorted(view) for view in views] == views
+    details = {node: node.reports.details[world.key].message for node in world.nodes if node.reports.details.get(world.key)}
+    assert details == {world.home: f"run {CHANGES}"}
+
+
+def test_twin_that_ignores_the_numbers(monkeypatch):
+    monkeypatch.setattr(StatusInbox, "keep", lambda *arguments: False)
+    _, views = views_after_faults(0)
+    assert [sorted(view) for view in views] != views
+
+
+def test_only_the_number_follows_an_acknowledgement_until_the_receiver_restarts():
+    world = Reporting()
+    world.report(1)
+    world.pass_s(2)
+    core = world.holder.core
+    sent = [effect for effect in core.holdings.renew_now(world.key) if isinstance(effect, SendStatus)]
+    assert [core.acknowledged.entry_of(effect) for effect in sent] == [sent[0].record.number] * 4
+    world.restart_home()
+    world.pass_s(2)
+    assert world.home.reports.details[world.key].message == "run 1"
+
+
+def test_a_home_node_that_restarts_hears_again_why_a_replica_waits():
+    world = Reporting(capacity=replace(NODE, cpu_milli=0))
+    world.restart_home()
+    world.pass_s(2)
+    assert world.home.reports.shown[world.key][0].reason == reasons.NO_NODE_FITS
+
+
+def test_a_sender_whose_clock_was_set_back_is_heard_after_a_lease_and_keeps_its_replica():
+    world = Reporting()
+    holder, numbers = world.holder, iter(range(1, 1000))
+    holder.core.local.next_record_number = lambda: next(numbers)
+    world.report(1)
+    world.pass_s(world.settings.lease_s + 4)
+    assert world.home.reports.shown[world.key][0].restarts == 1
+    assert world.holders(world.key) == [holder]
+
+
+def test_a_sender_fills_only_its_own_room(monkeypatch):
+    monkeypatch.setattr(inbox, "RECORDS_MAX", 2)
+    world, waits = World(1), InstanceStatus(phase="Pending")
+    kept = world.nodes[0].core.statuses.inbox
+    records = [StatusRecord(number=1 + key.replica, report=PendingReason(*key, waits)) for key in world.keys[:3]]
+    assert [kept.keep(world.peers[1], record) for record in records] == [True, True, False]
+    assert kept.keep(world.peers[2], records[2])
