@@ -22,6 +22,7 @@ from veil.cli.diagnosis.explanations import (
     placement,
 )
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
+from veil.manifest.fates.marks import FATES
 
 FOLDER = Path(__file__).parent
 
@@ -31,6 +32,7 @@ def pages() -> dict[str, str]:
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "conditions.md": {"Reasons": _reasons()},
+        "marks.md": {"All marks": _marks()},
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),
@@ -75,6 +77,14 @@ def _reasons() -> list[list[str]]:
     subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())
     rows = ([subject, ", ".join(f"`{one}`" for one in sorted(reasons))] for subject, reasons in subjects.items())
     return [["subject", "reasons"], *rows]
+
+
+def _marks() -> list[list[str]]:
+    rows = [["annotation or label", "values", "fate", "why"]]
+    for fate in FATES:
+        names, values = (", ".join(f"`{word}`" for word in words) for words in (fate.names, fate.values))
+        rows.append([names, values or "any", fate.effect.value + (" on a workload" if fate.only_with_pods else ""), fate.why])
+    return rows
 
 
 def _settings(group: type) -> list[list[str]]:

@@ -29,3 +29,9 @@ def a_claim(name: str = "files", size: str = "1Gi") -> Obj:
 def an_ingress(name: str = "web") -> Obj:
     spec = {"defaultBackend": {"service": {"name": name, "port": {"number": 80}}}}
     return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": name}, "spec": spec}
+
+
+def marked(kind: str, name: str, marks: dict[str, str], part: str = "annotations") -> Obj:
+    """A ConfigMap or an owner of pods, with these annotations or labels."""
+    obj = {"apiVersion": "v1", "kind": kind, "data": {"a": "1"}} if kind == "ConfigMap" else a_pod_owner(kind, name)
+    return {**obj, "metadata": {"name": name, part: marks}}

@@ -8,6 +8,7 @@ from veil.client.requests import apply
 from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 from veil.errors import ManifestInvalid
+from veil.manifest.fates.verdicts import rulings
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import read_given
 from veil.manifest.values.yaml_text import as_yaml
@@ -23,6 +24,9 @@ async def respond(request: web.Request, node: Upstream, namespace: str) -> web.R
         objects = read_given(await request.read(), "manifest", kinds=ANCHORED_KINDS)
     except ManifestInvalid as error:
         return web.json_response({"done": [], "errors": [str(one) for one in error.errors]})
+    refusals = [error for ruling in rulings(objects) for error in (ruling.warnings if ruling.is_left_out else ruling.refusals)]
+    if refusals:
+        return web.json_response({"done": [], "errors": [str(error) for error in refusals]})
     dry_run = request.query.get("dryRun") == "All"
     done, errors = [], []
     for given in sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"])):

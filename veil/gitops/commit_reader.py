@@ -14,7 +14,9 @@ from veil.gitops.cluster import Cluster, together
 from veil.gitops.editors import sent_by, syncs_as_editor
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, whole
+from veil.gitops.retention import is_left_alone
 from veil.gitops.status import digest_of, inventory_of, named
+from veil.manifest.fates.verdicts import Judged, rulings
 from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes.init_resources import in_template
 from veil.manifest.kubernetes.wishes import as_granted
@@ -27,20 +29,14 @@ GIVEN = ("name", "namespace", "labels", "annotations")
 """Holds what a repository says of metadata."""
 
 
-class Described(Protocol):
+class Described(Judged, Protocol):
     """Holds an object of a commit and where it is written."""
-
-    @property
-    def obj(self) -> Obj: ...
 
     @property
     def file(self) -> str: ...
 
     @property
     def line(self) -> int: ...
-
-    @property
-    def written_as(self) -> str: ...
 
 
 class NamedCommit(Protocol):
@@ -101,6 +97,7 @@ class ReadCommit:
     skipped: int
     """How many files and folders were left out."""
     history_rewritten: bool
+    warnings: Sequence[FieldError]
 
 
 class CommitReader(Generic[R]):
@@ -129,19 +126,28 @@ class CommitReader(Generic[R]):
         applied = (source.get("status") or {}).get("lastAppliedCommit", "")
         try:
             contents = await self._git.read(source, resolved, applied=applied)
+            left_out, warnings = _ruled(source, resolved.commit, contents.objects)
         except ManifestInvalid as error:
             self._broken[uid] = resolved.commit, reading, error
             raise
         namespace = source["metadata"]["namespace"]
         found = _by_identity(contents.objects, namespace)
         live = await self._cluster.read({namespace} if found else set())
-        before = known.objects if known is not None else {}
+        before = {key: old for key, old in known.objects.items() if not old.is_left_out} if known is not None else {}
 
         async def try_out(identity: Identity) -> DescribedObject:
             obj, written_as = sent_by(source, found[identity][0]), found[identity][1].written_as
+            if identity in left_out:
+                return DescribedObject(obj, obj, written_as=written_as, is_left_out=True)
             if identity in before and (before[identity].obj, before[identity].written_as) == (obj, written_as):
                 return before[identity]
-            answer = await self._cluster.try_out(whole(obj, uid, identity, None), exists=identity in live, written_as=written_as)
+            trial = whole(obj, uid, identity, None)
+            try:
+                answer = await self._cluster.try_out(trial, exists=identity in live, written_as=written_as)
+            except VeilError as error:
+                if error.retryable or not is_left_alone(obj, live.get(identity)):
+                    raise
+                return DescribedObject(obj, obj, written_as=written_as)  # such as a claim that a person has enlarged
             return with_defaults(obj, answer, written_as)
 
         objects, failed = await together(try_out, found)
@@ -155,6 +161,7 @@ class CommitReader(Generic[R]):
             objects=dict(sorted(objects.items())),
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,
+            warnings=warnings,
         )
         self._commits[uid] = known
         return known
@@ -182,6 +189,30 @@ def read_as(source: Obj) -> str:
     """Returns a digest of what besides the commit decides what is read."""
     spec = source["spec"]
     return digest_of([spec.get("path", ""), spec.get("ignore") or [], spec.get("verify")])
+
+
+def is_new_commit(source: Obj, commit: str) -> bool:
+    """True if the commit was not applied before, or not as the source says now."""
+    status, reading = source.get("status") or {}, read_as(source)
+    return commit != status.get("lastAppliedCommit") or reading != status.get("lastAppliedAs", reading)
+
+
+def _ruled(source: Obj, commit: str, objects: Sequence[Described]) -> tuple[set[Identity], list[FieldError]]:
+    """Returns the objects that their marks leave out, and the warnings. Raises ManifestInvalid for refusals in a new commit.
+
+    A commit that a node of an earlier release has applied stays in force, without its refused objects.
+    """
+    left_out: set[Identity] = set()
+    refusals: list[FieldError] = []
+    warnings: list[FieldError] = []
+    for described, ruling in zip(objects, rulings(objects), strict=True):
+        refusals += ruling.refusals
+        warnings += ruling.warnings
+        if ruling.is_left_out or ruling.refusals:
+            left_out.add(identity_of(_in_namespace(described.obj, source["metadata"]["namespace"])))
+    if refusals and is_new_commit(source, commit):
+        raise ManifestInvalid(refusals, hint=NOTHING_APPLIED)
+    return left_out, [error._replace(message=f"refused in the next commit: {error.message}") for error in refusals] + warnings
 
 
 def _kept_as(source: Obj) -> str:

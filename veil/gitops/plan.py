@@ -14,7 +14,7 @@ from typing import NamedTuple
 from veil.gitops import nested
 from veil.gitops.annotations import merged
 from veil.gitops.owner import OWNER, Identity, is_owned, mark, owner_of
-from veil.gitops.retention import why_confirmed, why_kept
+from veil.gitops.retention import is_left_alone, why_confirmed, why_kept
 from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.names import SUPPLIED
@@ -56,9 +56,11 @@ class DescribedObject(NamedTuple):
     shown: Obj
     """This is the object as the API would show it: with defaults, and without what no reader may see."""
     digest: str = ""
-    """This is the digest of ``obj``."""
+    """This is the digest of ``obj``. It is empty while the API has not accepted the object."""
     written_as: str = ""
     """This is the kind that the commit has, if that shares its names with others."""
+    is_left_out: bool = False
+    """True if a mark keeps the object from being written. What is there of it stays."""
 
 
 class Left(NamedTuple):
@@ -101,6 +103,8 @@ class SyncPlan:
     claimed: Mapping[Identity, str] = field(default_factory=dict)
     """Holds the objects to be written that the inventory does not name as they are, each with its uid or ABOUT_TO_BE_MADE."""
     left: tuple[Left, ...] = ()
+    left_alone: tuple[Identity, ...] = ()
+    """Names the objects that are not written because of a mark."""
     remove: Mapping[Identity, str] = field(default_factory=dict)
     """Holds the objects to remove, each with the uid that it must still have."""
     waiting: Mapping[Identity, str] = field(default_factory=dict)
@@ -149,8 +153,12 @@ def contested(facts: Facts) -> frozenset[str]:
 
 def plan(facts: Facts) -> SyncPlan:
     """Compares the commit with the cluster. ``facts.neighbours`` know what those of :func:`contested` describe."""
-    create, change, drifted, left, unchanged, claimed = [], [], [], [], {}, {}
+    create, change, drifted, left, claimed = [], [], [], [], {}
+    left_alone = _left_alone(facts)
+    unchanged = {identity: uid for identity, uid in _applied(facts).items() if identity in left_alone}
     for identity, wanted in facts.wanted.items():
+        if identity in left_alone:
+            continue
         live = facts.live.get(identity)
         owner = _other_owner(facts, identity)
         if owner and _may_describe(facts.neighbours[owner], identity):
@@ -195,6 +203,7 @@ def plan(facts: Facts) -> SyncPlan:
         unchanged=unchanged,
         claimed=claimed,
         left=tuple(left),
+        left_alone=tuple(sorted(left_alone)),
         remove=remove,
         waiting=waiting,
         unread=unread if waiting else (),
@@ -203,6 +212,14 @@ def plan(facts: Facts) -> SyncPlan:
         guarded=guarded,
         needs_word=bool(guarded) or _are_many(len(remove) + len(waiting), facts),
     )
+
+
+def _left_alone(facts: Facts) -> set[Identity]:
+    return {
+        identity
+        for identity, wanted in facts.wanted.items()
+        if wanted.is_left_out or is_left_alone(wanted.obj, facts.live.get(identity))
+    }
 
 
 def _differs(shown: Obj, live: Obj, *, is_new: bool) -> bool:
@@ -278,4 +295,5 @@ def _are_many(removed: int, facts: Facts) -> bool:
     if not removed:
         return False
     known = sum(identity in facts.wanted or not why_kept(facts.live[identity]) for identity in _applied(facts))
-    return not facts.wanted or (removed > 1 and removed == known) or (known >= SEVERAL and removed > known * REMOVED_SHARE_MAX)
+    is_empty = all(wanted.is_left_out for wanted in facts.wanted.values())
+    return is_empty or (removed > 1 and removed == known) or (known >= SEVERAL and removed > known * REMOVED_SHARE_MAX)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from veil.client.kinds import EVENTS, GITSOURCES
-from veil.errors import VeilError
+from veil.errors import FieldError, VeilError
 from veil.gitops.cluster import SyncApi
 from veil.gitops.owner import Identity
 from veil.gitops.plan import Left
@@ -21,6 +21,9 @@ log = logging.getLogger(__name__)
 
 SHORT_DIGITS = 12
 """How many digits of a commit a message shows."""
+
+WARNINGS_MAX = 10
+"""How many warnings of one commit become events."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,6 +46,9 @@ class Synced:
     kept: Mapping[Identity, str] = field(default_factory=dict)
     """Holds the objects that the commit no longer describes and that no prune removes, each with the reason."""
     left: Sequence[Left] = ()
+    left_alone: Sequence[Identity] = ()
+    """Names the objects that are not written because of a mark."""
+    warnings: Sequence[FieldError] = ()
     overruled: Sequence[Identity] = ()
     """Names the workloads whose ``replicas`` an autoscaler sets, whatever the commit says."""
     skipped: int = 0
@@ -109,7 +115,13 @@ class SyncReport:
         if done.left:
             kept = ", ".join(f"{named(one.identity)} (GitSource {one.neighbour})" for one in done.left)
             message += f"; left to another source that describes them, too: {kept}"
-        await self._write(changes, SyncState(True, "Applied", message))
+        if done.left_alone:
+            message += f"; left alone because of their marks: {listed(done.left_alone)}"
+        if done.warnings:
+            message += f"; warnings: {len(done.warnings)}, see the events or `veil apply -k FOLDER --dry-run=client`"
+        if await self._write(changes, SyncState(True, "Applied", message)):
+            for warning in done.warnings[:WARNINGS_MAX]:
+                await self._note("MarksIgnored", str(warning), warning=True)
         if done.rewritten:
             text = f"the history was rewritten: from {done.rewritten} to {done.commit}"
             await self._note("HistoryRewritten", text, warning=True)

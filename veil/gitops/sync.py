@@ -21,7 +21,7 @@ from veil.errors import (
 )
 from veil.gitops.autoscaled import overruled, with_counts
 from veil.gitops.cluster import Cluster, SyncApi, together
-from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, read_as, with_defaults
+from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as, with_defaults
 from veil.gitops.editors import sent_by
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
@@ -82,7 +82,7 @@ class Syncer(Generic[R]):
         _require_valid(source)
         resolved = await self._git.resolve(source)
         described = await self._reader.read(source, resolved)
-        step = await self._plan(source, described.objects, resolved, is_new=self._is_new(source, resolved.commit))
+        step = await self._plan(source, described.objects, resolved, is_new=is_new_commit(source, resolved.commit))
         written = step.drifted
         live, _ = await self._live(source, (*written, *step.remove))
         uid, wanted = source["metadata"]["uid"], with_counts(described.objects, live, inventory_of(source))
@@ -109,7 +109,7 @@ class Syncer(Generic[R]):
         commit, before = resolved.commit, status.get("lastAppliedCommit", "")
         if status.get("lastAttemptedCommit") != commit:
             await report.attempted(commit)
-        is_new = self._is_new(source, commit)
+        is_new = is_new_commit(source, commit)
         described = await self._reader.read(source, resolved)
         step = await self._plan(source, described.objects, resolved, is_new=is_new)
         if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
@@ -126,6 +126,8 @@ class Syncer(Generic[R]):
         inventory = await self._apply(source, described, step)
         await self._remove(step)
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
+        digests = {identity: wanted.digest for identity, wanted in described.objects.items()}
+        digests |= {identity: digest for identity, digest in digests_of(source).items() if identity in step.left_alone}
         await report.synced(
             Synced(
                 commit=commit,
@@ -138,17 +140,14 @@ class Syncer(Generic[R]):
                 handed_over=step.handed_over,
                 kept=step.kept,
                 left=step.left,
+                left_alone=step.left_alone,
+                warnings=described.warnings,
                 overruled=overruled(described.objects, autoscalers),
                 skipped=described.skipped,
                 inventory=inventory,
-                digests={identity: wanted.digest for identity, wanted in described.objects.items()},
+                digests=digests,
             )
         )
-
-    def _is_new(self, source: Obj, commit: str) -> bool:
-        """True if the commit was not applied before, or not as the source says now."""
-        status, reading = source.get("status") or {}, read_as(source)
-        return commit != status.get("lastAppliedCommit") or reading != status.get("lastAppliedAs", reading)
 
     # reading
 
@@ -223,7 +222,8 @@ class Syncer(Generic[R]):
             written |= done
             failed |= refused
         inventory = {**step.unchanged, **{identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()}}
-        for identity in written.keys() & {identity_of(obj) for obj in step.create}:
+        untried = {identity for identity in written if not described.objects[identity].digest}
+        for identity in untried | (written.keys() & {identity_of(obj) for obj in step.create}):
             one = described.objects[identity]
             described.objects[identity] = with_defaults(one.obj, written[identity], one.written_as)
         if failed:

@@ -5,7 +5,7 @@ from typing import Any
 import yaml
 
 from tests.doubles.api import FakeNode, a_workload
-from tests.doubles.manifests import a_pod_owner
+from tests.doubles.manifests import a_pod_owner, marked
 from tests.unit.console.tab import Tab
 from veil.errors import Forbidden
 
@@ -63,3 +63,9 @@ async def test_an_object_of_another_kind_is_not_replaced(tab: Tab) -> None:
     await applied(tab, yaml.safe_dump(a_pod_owner("StatefulSet")))
     (error,) = (await applied(tab, yaml.safe_dump(a_pod_owner("Deployment"))))["errors"]
     assert "a StatefulSet has that name" in error
+
+
+async def test_no_hook_of_a_chart_is_started(tab: Tab, served: FakeNode) -> None:
+    hooks = [marked("Job", event, {"helm.sh/hook": event}) for event in ("pre-delete", "test")]
+    answer = await applied(tab, yaml.safe_dump_all(hooks))
+    assert (len(answer["errors"]), served.writer.applied) == (2, [])

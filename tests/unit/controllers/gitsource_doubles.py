@@ -194,6 +194,7 @@ class Described(NamedTuple):
     file: str
     line: int
     written_as: str = ""
+    verdicts: tuple[()] = ()
 
 
 class Resolved(NamedTuple):

@@ -8,7 +8,7 @@ import click
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, with_effect
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_warning, without_notes
 from veil.types import metadata_of
@@ -73,10 +73,10 @@ def apply(
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
     is_selected = matching(labels=selector)
-    given = with_effect(
-        given_objects(files, kustomize, recursive=recursive), None if dry_run == "client" else connection, namespace
-    )
-    given = [one for one in given if is_selected(one.obj)]
+    node = None if dry_run == "client" else connection
+    described = with_effect(given_objects(files, kustomize, recursive=recursive), node, namespace)
+    described = [one for one in described if is_selected(one.obj)]
+    given = to_apply(described, node, namespace)
     if dry_run == "client":
         for obj in (one.obj for one in given):
             name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
@@ -120,6 +120,7 @@ def apply(
             click.echo(name if output else f"{name} {_what_happened(before, after)}{note}")
 
     placed = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
+    spared = [in_namespace(one.obj, connection, namespace) for one in described]
     several(
         connection,
         independent(placed, lambda one: identity_of(one.obj)),
@@ -135,7 +136,7 @@ def apply(
         needed=lambda one: one.obj["kind"] == "Namespace",
     )
     if prune:
-        _prune(connection, [one.obj for one in placed], selector, note)
+        _prune(connection, spared, selector, note)
 
 
 def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":

@@ -8,7 +8,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.batches import Deed, several
-from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, with_effect
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
 from veil.cli.usage_errors import explained
@@ -86,6 +86,7 @@ def diff(
     from veil.manifest.validation.validate import default
 
     given = with_effect(given_objects(files, kustomize, recursive=recursive), connection, namespace)
+    given = to_apply(given, connection, namespace)
     objects = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
     made = {one.obj["metadata"]["name"] for one in objects if one.obj["kind"] == "Namespace"}
     changes: list[_Change] = []

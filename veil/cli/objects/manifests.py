@@ -79,13 +79,32 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
     return kept
 
 
-def _is_stored(role: "Obj", connection: NodeConnection, namespace: str) -> bool:
-    """False for a user who may not read roles, as an editor who applies a chart."""
+def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
+    """Returns the objects that the marks of Helm, Argo CD and Flux let through, and warns. Raises ManifestInvalid."""
+    from veil.manifest.fates.marks import Effect, mark_with
+    from veil.manifest.fates.verdicts import rulings
+
+    ruled = rulings(objects)
+    if refusals := [refusal for ruling in ruled for refusal in ruling.refusals]:
+        raise ManifestInvalid(refusals, hint="nothing was applied")
+    kept = []
+    for given, ruling in zip(objects, ruled, strict=True):
+        for warning in ruling.warnings:
+            print_warning(str(warning))
+        if connection and (mark := mark_with(given.obj, Effect.CREATED_ONLY)) and _is_stored(given.obj, connection, namespace):
+            print_warning(f"{given.file}:{given.line}: the object exists and stays as it is, because it is marked {mark}")
+        elif not ruling.is_left_out:
+            kept.append(given)
+    return kept
+
+
+def _is_stored(obj: "Obj", connection: NodeConnection, namespace: str) -> bool:
+    """False for a user who may not read the object, as an editor who applies a chart with roles."""
     from veil.client.kinds import of_object
 
-    metadata = role["metadata"]
+    metadata = obj["metadata"]
     with connection.client() as client, suppress(Forbidden):
-        return bool(client.find(of_object(role), metadata["name"], metadata.get("namespace") or connection.namespace(namespace)))
+        return bool(client.find(of_object(obj), metadata["name"], metadata.get("namespace") or connection.namespace(namespace)))
     return False
 
 

@@ -23,7 +23,7 @@ from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import SUFFIXES
 from veil.manifest.schemas import ANCHORED_KINDS, APPLIED_KINDS, ROLE_KINDS, identity_of
 from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
-from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate
+from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate_and_judge
 from veil.manifest.values.located import Located
 from veil.types import Obj
 
@@ -152,7 +152,7 @@ class _Building:
                     if not isinstance(located.value, dict) or not {"apiVersion", "kind"} & located.value.keys():
                         raise invalid(located, (), f"is not a manifest, it has neither apiVersion nor kind: {way_out}")
                     if not has_metadata(located.value):
-                        validate(located, kinds=ANCHORED_KINDS)
+                        validate_and_judge(located, kinds=ANCHORED_KINDS)
                     found.append(BuiltObject.of(located))
         return found
 
@@ -196,20 +196,21 @@ class _Building:
                 needless(obj.error(("kind",), f"{obj.kind} {obj.name} is left out: {NEEDLESS[obj.kind]}"))
                 continue
             with self.problems.collected(obj):
-                valid = _in_namespace(validate(obj, kinds=ROLE_KINDS if obj.kind in ROLE_KINDS else ANCHORED_KINDS), namespace)
+                valid, verdicts = validate_and_judge(obj, kinds=ROLE_KINDS if obj.kind in ROLE_KINDS else ANCHORED_KINDS)
+                valid = _in_namespace(valid, namespace)
                 other = first.setdefault(identity_of(valid), obj)
                 if other is not obj and not (obj.kind in ROLE_KINDS and other.value == obj.value):
                     also = f", and both are {valid['kind']}s: give one another name" if other.kind != obj.kind else ""
                     message = f"{other.kind} {obj.name} already exists, {_where(other, obj)}{also}"
                     raise invalid(obj, ("metadata", "name"), message)
-                built.append(GivenObject(valid, *obj.begins, written_as(obj.kind, valid)))
+                built.append(GivenObject(valid, *obj.begins, written_as(obj.kind, valid), verdicts))
         return built
 
     def without_roles(self, built: list[GivenObject], needless: Callable[[FieldError], None] | None) -> list[GivenObject]:
         """Returns the other objects. A role for people is a problem: a commit that narrows it must not seem applied."""
         roles = [given for given in built if given.obj["kind"] in ROLE_KINDS]
         beside = [given.obj for given in roles]
-        for obj, file, line, _ in roles:
+        for obj, file, line, *_ in roles:
             if needless is not None and is_for_accounts(obj, beside):
                 needless(FieldError("kind", f"{obj['kind']} {obj['metadata']['name']} is left out: {NO_TOKENS}", file, line))
             else:

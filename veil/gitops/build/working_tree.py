@@ -26,12 +26,13 @@ def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None)
     def named(error: FieldError) -> FieldError:
         return error._replace(file=from_here(error.file))
 
+    def relocated(given: GivenObject) -> GivenObject:
+        verdicts = tuple(verdict._replace(remark=named(verdict.remark)) for verdict in given.verdicts)
+        return given._replace(file=from_here(given.file), verdicts=verdicts)
+
     needless = None if left_out is None else lambda error: left_out(str(named(error)))
     try:
-        return [
-            one._replace(file=from_here(one.file))
-            for one in build(tree, tree.path_of(folder), needless=needless, with_roles=True)
-        ]
+        return [relocated(given) for given in build(tree, tree.path_of(folder), needless=needless, with_roles=True)]
     except ManifestInvalid as invalid:
         raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
 

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.fates.fields import NEEDS_KUBERNETES
+from veil.manifest.fates.marks import Effect
+from veil.manifest.fates.verdicts import Verdict, verdicts_on
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import load
@@ -93,6 +95,8 @@ class GivenObject(NamedTuple):
     line: int
     written_as: str = ""
     """Names the kind that its author wrote, if that shares its names with others (see ``shared_names``)."""
+    verdicts: tuple[Verdict, ...] = ()
+    """Ask :func:`veil.manifest.fates.verdicts.rulings` about these before you apply the object."""
 
 
 def read(
@@ -125,7 +129,7 @@ def read_given(
             left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
             continue
         try:
-            obj = validate(located, kinds=kinds, rules=rules)
+            obj, verdicts = validate_and_judge(located, kinds=kinds, rules=rules)
         except ManifestInvalid as invalid:
             errors += invalid.errors
             faulty.append(kind)
@@ -135,7 +139,7 @@ def read_given(
             errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {seen[key]}"))
             faulty.append(kind)
         seen.setdefault(key, located.line_of(("metadata", "name")))
-        objects.append(GivenObject(obj, file, located.line_of(()), written_as(kind, obj)))
+        objects.append(GivenObject(obj, file, located.line_of(()), written_as(kind, obj), verdicts))
     if errors:
         raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint(faulty))
     return objects
@@ -164,6 +168,22 @@ def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = Tr
         raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint([kind]))
     obj: Obj = located.value
     return obj
+
+
+def validate_and_judge(located: Located, *, kinds: Sequence[str], rules: bool = True) -> tuple[Obj, tuple[Verdict, ...]]:
+    """Returns what :func:`validate` does, and the verdicts on the document.
+
+    An invalid document fails with its refusals if it has any: they explain a field `sops`, or a hook without a name.
+    """
+    kind = _kind_of(located)
+    stored = next((form.stored for form in FORMS if form.kind == kind), kind)
+    verdicts = verdicts_on(located, has_pods=stored in ("Workload", "CronJob"))
+    try:
+        return validate(located, kinds=kinds, rules=rules), verdicts
+    except ManifestInvalid:
+        if refusals := [verdict.remark for verdict in verdicts if verdict.effect is Effect.REFUSED]:
+            raise ManifestInvalid(refusals) from None
+        raise
 
 
 def _without_nulls(value: Any) -> Any:
