@@ -24,6 +24,7 @@ from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, hold, key, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
+from veil import __version__
 from veil.wire.compatibility import OWN_CIRCUITS, release_of
 
 pytestmark = [
@@ -192,6 +193,24 @@ def test_nodes_of_the_last_release_work_beside_present_ones(mixed: Mixed) -> Non
     all_work_for_all([Space(mixed, "c", "node-2", "node-3"), Space(mixed, "d", "node-3", "node-2")])
     mixed.new.veil("cluster", "upgrade", "--keystore", str(mixed.new.directory / "admin.key"), *node_dir(mixed.new, "node-1"))
     all_work_for_all([Space(mixed, "e", "node-1", "node-3"), Space(mixed, "f", "node-3", "node-1")])
+
+
+def test_replicas_stay_and_get_shells_through_a_whole_update(mixed: Mixed) -> None:
+    space = Space(mixed, "kept", "node-1", "node-2")
+    space.begin()
+    space.runs_everywhere("one")
+    before = mixed.new.all_containers()
+    for node in NODES:
+        mixed.update(node)
+        space.runs_everywhere("one")
+        all_reach_all(space)
+    as_admin = ("--keystore", str(mixed.new.directory / "admin.key"), *node_dir(mixed.new, "node-1"))
+    mixed.new.veil("policy", "set", "--least-version", __version__, *as_admin)
+    all_reach_all(space)
+    mixed.update("node-1")  # the home node forgets whom it has admitted
+    space.runs_everywhere("one")
+    all_reach_all(space)
+    assert mixed.new.all_containers() == before
 
 
 def ceremony_without_older_nodes(mixed: Mixed, everyone: Path) -> Any:

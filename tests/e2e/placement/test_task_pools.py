@@ -73,3 +73,26 @@ async def test_a_pod_and_a_job_share_a_slot_and_a_claim(cluster: Cluster, tmp_pa
     cluster.veil("delete", "-f", str(file))
     eventually(lambda: not any("beside" in id for ids in cluster.all_containers().values() for id in ids), what="no container")
     eventually(lambda: "pooled" not in cluster.veil("get", "instances").stdout, what="the slot's end")
+
+
+async def test_a_slot_leaves_an_organisation_that_is_taken_off_the_list(cluster: Cluster, tmp_path: Path) -> None:
+    head, file = {"apiVersion": "veil.dev/v1alpha1"}, tmp_path / "listed.yaml"
+    pool = head | {"kind": "TaskPool", "metadata": {"name": "listed", "namespace": "listed"}}
+    pool |= {"spec": {"minSlots": 1, "slot": {"cpu": "100m", "memory": "128Mi"}}}
+    task = {"restartPolicy": "Never", "containers": [{"name": "main", "image": "veil.dev/busybox:1", "command": ["true"]}]}
+
+    def shown(workload: str) -> list[tuple[str, str]]:
+        listed = json.loads(cluster.veil("get", "instances", "-n", "listed", "-o", "json").stdout)["items"]
+        statuses = [instance.get("status", {}) for instance in listed if instance["spec"]["workload"] == workload]
+        return [(status.get("node", ""), status.get("phase", "")) for status in statuses]
+
+    for node in ("node-2", "node-3"):
+        listed = {"organisations": [cluster.node(node)["operator"]]}
+        namespace = head | {"kind": "Namespace", "metadata": {"name": "listed"}, "spec": listed}
+        file.write_text("\n---\n".join(map(json.dumps, (namespace, pool))))
+        cluster.veil("apply", "-f", str(file))
+        async with ApiClient(load(cluster.directory / "kubeconfig")) as api:
+            await api.create(PODS, {"metadata": {"name": f"for-{node}"}, "spec": task}, "listed")
+        eventually(lambda node=node: shown(f"for-{node}") == [(node, "Succeeded")], what=f"a task on {node}")
+        assert shown("listed") == [(node, "Running")]
+    cluster.veil("delete", "namespace", "listed")

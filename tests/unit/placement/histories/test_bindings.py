@@ -293,7 +293,7 @@ def test_a_coordinator_that_takes_the_log_s_silence_for_an_answer_is_found_out()
     ("broken", "whole", "first", "more"),
     [
         (signs_anything, None, 3, {"calm": True, "evaluation_s": QUICK}),
-        (does_not_ask_again, some_sign, 48, {"evaluation_s": QUICK}),
+        (does_not_ask_again, some_sign, 37, {"evaluation_s": QUICK}),
     ],
 )
 @pytest.mark.long

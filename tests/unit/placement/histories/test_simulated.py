@@ -24,7 +24,7 @@ from veil.placement.committee.checks import (
 from veil.placement.coordinator.appends import ShardAppends
 from veil.placement.effects import Append, SendStatus
 from veil.wire.placement.marks import MarkBoxes, MarkKeyRequest
-from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
+from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest, Renew
 
 pytestmark = pytest.mark.simulation
 
@@ -207,7 +207,10 @@ MANY = (2, 1, 1, 1)
 LOST = ((2, 6.0, 1e9),)
 SELDOM = replace(SETTINGS, renew_s=3.0, reserve_s=2.0)
 """Renewals: so that only an answer to a roll call can tell in time."""
-RENEWED_AND_AWAY = {"falls": lambda node, effect: isinstance(effect, SendStatus), "fallen_s": 20.0}
+RENEWED_AND_AWAY = {
+    "falls": lambda node, effect: isinstance(effect, SendStatus) and isinstance(effect.record.report, Renew),
+    "fallen_s": 20.0,
+}
 """Appended, not final yet, and then away for longer than a lease."""
 
 

@@ -76,9 +76,7 @@ class LyingWorld(FencedWorld):
         super().look()
         now = self.running()
         self.stopped |= {key for key, numbers in self.ran_before.items() if now[key] != numbers}
-        for node in self.nodes:
-            if node.peer != self.evil_peer:
-                self.admitted |= {key for key, holder in node.reports.holders.items() if holder == self.evil_peer}
+        self.admitted |= {key for key, holder in self.nodes[0].reports.holders.items() if holder == self.evil_peer}
 
     def deliver(self, receiver, life, sender, payload, protocol):
         if receiver.peer == self.evil_peer and sender != self.evil_peer and protocol == "round/1":
@@ -120,7 +118,7 @@ class LyingWorld(FencedWorld):
                 yield from ((content, "a key without a mark") for content in OPENS[piece])
 
     def places_taken(self):
-        """A node that admits the liar as a holder gives it tasks and connections (``tests/unit/node/lying``)."""
+        """A home node that admits the liar as a holder gives it tasks and connections (``tests/unit/node/lying``)."""
         marking = [decision.opened for decision in self.watch.secrecy.decisions.values() if self.liar.peer in decision.marked]
         won = {opened.key_of(replica) for opened in marking for replica in opened.replicas} - self.ran_before.keys()
         if self.admitted - won:

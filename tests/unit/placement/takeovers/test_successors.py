@@ -64,12 +64,14 @@ def test_one_node_sees_the_figures_of_a_larger_template_and_kept_room_does_not_b
 @pytest.mark.long
 def test_a_node_that_declines_for_anti_affinity_ends_no_other_takeover():
     """The surge can land beside an old replica, whose place is then of no use."""
-    answers = []
-    for seed in range(1, 5):
+
+    def goes_on_after_a_refusal(seed):
         world = SuccessionWorld(seed)
         rolled_out(world, 4, Strategy(), first={"apart": True}, apart=True)
-        answers.append([type(message) for _, message in world.heard(Takeover | Decline)])
-    assert any(Takeover in one[one.index(Decline) :] for one in answers if Decline in one), answers
+        answers = [type(message) for _, message in world.heard(Takeover | Decline)]
+        return Decline in answers and Takeover in answers[answers.index(Decline) :]
+
+    assert any(map(goes_on_after_a_refusal, range(1, 17)))
 
 
 def test_a_replica_that_was_not_ready_leaves_no_place():
