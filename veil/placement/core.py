@@ -41,6 +41,7 @@ from veil.wire.peers.status import HeldRecords, StatusAck, StatusEntry, StatusRe
 from veil.wire.placement import admission, endorsements, groups, holders, marks, rounds, silence, takeovers, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
 from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
+from veil.wire.released import sentences
 from veil.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
@@ -289,7 +290,7 @@ class Core:
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
         """Takes the word of a coordinator before 0.9.0 on a replica that waits. Raises SignatureInvalid or WireInvalid."""
         pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
-        self.statuses.read(sender, StatusRecord(number=0, report=pending))
+        self.statuses.read(sender, StatusRecord(number=0, report=pending, is_queued=sentences.is_queued(pending.status.message)))
 
     # time, the chain, and finished effects
 
@@ -400,8 +401,8 @@ class Core:
             if isinstance(effect, Show) and self.trials.has(effect.key.object_id, effect.key.generation):
                 continue
             if isinstance(effect, Show):
-                self._reports.report(*effect.key, effect.status)
-                out += self._waiting.change(effect.key, effect.status)
+                self.statuses.show(effect)
+                out += self._waiting.change(effect)
             elif isinstance(effect, ReplicaGone):
                 self._reports.gone(*effect.key)
             else:

@@ -159,6 +159,7 @@ class Show:
 
     key: ReplicaKey
     status: InstanceStatus
+    is_queued: bool = False
 
 
 @dataclass(frozen=True, slots=True)

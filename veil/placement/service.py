@@ -314,6 +314,10 @@ class PlacementService:
         coordinators = self._local.acting_for(shard_of(ObjectId(message.object_id)))
         self._perform([self._local.send(peer, message) for peer in coordinators])
 
+    def follow_queue(self, callback: Callable[[ReplicaKey, bool], None]) -> None:
+        """Has ``callback`` told of each replica that is shown to wait, and whether other rounds are ahead of its own."""
+        self._core.statuses.on_waiting = callback
+
     def subscribe_bindings(self, callback: Callable[[], None]) -> None:
         """Has ``callback`` called after every change of :meth:`bindings`."""
         self._binding_callbacks.append(callback)

@@ -1,10 +1,11 @@
 """Acts on the status records that reach a node: its coordinator hears the leases, and the gate decides what the node shows."""
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from veil.placement.coordinator.coordinator import Coordinator
 from veil.placement.coordinator.waiting.room import RoomNews
-from veil.placement.effects import Effects
+from veil.placement.effects import Effects, Show
 from veil.placement.gate.claims import ReplicaClaim
 from veil.placement.gate.holders import HolderGate
 from veil.placement.log.leaves import key_of
@@ -14,7 +15,7 @@ from veil.placement.rules.eligibility import runs_once
 from veil.placement.rules.ranking import shard_of
 from veil.placement.status.inbox import StatusInbox
 from veil.placement.trials import TrialAnswers
-from veil.types import PeerId
+from veil.types import PeerId, ReplicaKey
 from veil.wire.peers.status import StatusAck, StatusEntry, StatusRecord
 from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 
@@ -29,6 +30,7 @@ class StatusReader:
         self.gate = HolderGate(self.local, reports.shown_leaves())
         self.inbox = StatusInbox(self.local)
         self.renewals_heard = 0
+        self.on_waiting: Callable[[ReplicaKey, bool], None] = lambda key, is_queued: None
         self._coordinator = coordinator
         self._leases = coordinator.leases
         self._room = room
@@ -43,8 +45,13 @@ class StatusReader:
         if isinstance(record.report, Renew):
             reply, counts = self._hear_lease(sender, record.report, record), self._show_held(sender, record.report, record)
         else:
-            reply, counts = None, self._show_waiting(sender, record.report)
+            reply, counts = None, self._show_waiting(sender, record.report, is_queued=record.is_queued)
         return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
+
+    def show(self, waiting: Show) -> None:
+        """Shows why a replica waits, by the word of this node's coordinator or of another."""
+        self.on_waiting(waiting.key, waiting.is_queued)
+        self._reports.report(*waiting.key, waiting.status)
 
     def review(self, *, view_changed: bool) -> Effects:
         """Withdraws the holders that the gate has dropped, and sends its questions to the committee."""
@@ -86,7 +93,7 @@ class StatusReader:
             self._reports.report_held(holder, self._leases.shown(renew), record.details)
         return holder is not None
 
-    def _show_waiting(self, sender: PeerId, pending: PendingReason) -> bool:
+    def _show_waiting(self, sender: PeerId, pending: PendingReason, *, is_queued: bool) -> bool:
         """True if the sender may say that. A coordinator cannot call a replica running, and ends only one that runs once."""
         key, status = key_of(pending), pending.status
         is_possible = status.phase == "Pending" or (status.phase in _ENDS and runs_once(self.local.view, key.object_id))
@@ -95,7 +102,7 @@ class StatusReader:
         is_held = self._leases.get(key) is not None or self.gate.answers(key)
         is_held = is_held or (status.phase in _ENDS and self.gate.awaits_holder(key))
         if not is_held and not self._trials.has(key.object_id, key.generation):
-            self._reports.report(*key, status)
+            self.show(Show(key, status, is_queued))
         return True
 
 

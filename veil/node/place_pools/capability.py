@@ -17,7 +17,6 @@ from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.placement.takeovers import OfferedPlaces
-from veil.wire.released import sentences
 
 QUIET_GATHERS = 3
 LOOKS_MAX = 4
@@ -27,8 +26,8 @@ The workloads of one file come in several blocks.
 They are told to wait for it from the start: rounds of their own would queue ahead of the pool's.
 """
 
-EARLY_MAX = 1024
-"""How many waiting replicas are kept in mind whose workload this node has not read yet."""
+QUEUED_MAX = 65_536
+"""How many waiting replicas are considered for pools at a time."""
 
 
 class PlacePoolsCapability(Capability):
@@ -46,8 +45,7 @@ class PlacePoolsCapability(Capability):
             tell=placement.tell_coordinator,
         )
         self._queued: set[ReplicaKey] = set()
-        self._early: set[ReplicaKey] = set()
-        """The replicas that were said to wait before they had an Instance here: their coordinator read the block first."""
+        """Also replicas that have no Instance here yet: their coordinator read the block first."""
         self._pooled: set[ReplicaKey] = set()
         """The replicas that have had a pool since they last had a node."""
         self._has_news = False
@@ -55,6 +53,7 @@ class PlacePoolsCapability(Capability):
         self._left_over: set[ObjectId] = set()
         node.state.store.subscribe("Instance", self._instance_changed)
         node.state.reports.on_unshown = self._reported_unshown
+        placement.follow_queue(self._reported_waiting)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -70,10 +69,12 @@ class PlacePoolsCapability(Capability):
     def _reported_unshown(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:
             self._running[key.object_id][0].reasons[key.replica] = status.reason
-        elif not sentences.is_queued(status.message):
-            self._early.discard(key)
-        elif len(self._early) < EARLY_MAX:
-            self._early.add(key)
+
+    def _reported_waiting(self, key: ReplicaKey, is_queued: bool) -> None:
+        if not is_queued or key.object_id in self._running:
+            self._queued.discard(key)
+        elif key not in self._queued and len(self._queued) < QUEUED_MAX:
+            self._queued.add(key)
             self._has_news = True
 
     def _generation(self, of: ObjectId) -> Generation | None:
@@ -83,14 +84,8 @@ class PlacePoolsCapability(Capability):
     def _instance_changed(self, event: WatchEvent) -> None:
         spec, status = event.object["spec"], event.object.get("status") or {}
         key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
-        if status.get("message") or status.get("node"):
-            self._early.discard(key)
-        if event.type != "DELETED" and sentences.is_queued(status.get("message", "")):
-            self._has_news |= key not in self._queued
-            self._queued.add(key)
-            return
-        self._queued.discard(key)
         if event.type == "DELETED" or status.get("node"):
+            self._queued.discard(key)
             self._pooled.discard(key)
 
     async def _make_pools(self) -> None:
@@ -106,7 +101,7 @@ class PlacePoolsCapability(Capability):
         for workloads in pools_of(await self._waiting()):
             self._pooled.update(key for workload in workloads for key in workload.keys)
             self._begin(PlacePool(self._host, workloads, self._random.bytes(16)))
-        self._early.clear()
+        self._queued = {key for key in self._queued if key.generation == self._generation(key.object_id)}
 
     def _begin(self, pool: PlacePool) -> None:
         task = asyncio.create_task(pool.run(), name="a pool")
@@ -116,7 +111,7 @@ class PlacePoolsCapability(Capability):
     async def _waiting(self) -> list[WaitingWorkload]:
         """Returns the workloads of this node's namespaces whose replicas wait, as far as it can read their sizes."""
         by_workload: dict[ObjectId, list[ReplicaKey]] = {}
-        for key in sorted((self._queued | self._early) - self._pooled):
+        for key in sorted(self._queued - self._pooled):
             if key.generation == self._generation(key.object_id):
                 by_workload.setdefault(key.object_id, []).append(key)
         waiting = []

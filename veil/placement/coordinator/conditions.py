@@ -156,7 +156,8 @@ class Conditions:
         if is_queued:
             self._queued_s.setdefault(key, self.local.now())
         message = message[:REASON_MAX_CHARS]
-        return [Show(key, InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s()))]
+        status = InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s())
+        return [Show(key, status, is_queued)]
 
     def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue, *, at_once: bool) -> Effects:
         """Shows now and then how many workloads are ahead of each of ``waiting``.

@@ -2,12 +2,12 @@
 
 from collections.abc import Callable
 
-from veil.placement.effects import PENDING, Effects, SendStatus
+from veil.placement.effects import PENDING, Effects, SendStatus, Show
 from veil.placement.local import Local
 from veil.types import PeerId, ReplicaKey
 from veil.wire import compatibility
 from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import InstanceStatus, PendingReason
+from veil.wire.placement.rounds import PendingReason
 
 
 class WaitingRecords:
@@ -19,10 +19,11 @@ class WaitingRecords:
         self._records: dict[ReplicaKey, StatusRecord] = {}
         self._due_s = 0.0
 
-    def change(self, key: ReplicaKey, status: InstanceStatus) -> Effects:
+    def change(self, shown: Show) -> Effects:
         """Sends a new reason. A home node of 0.8.0 gets it once, as a signed message."""
+        key, status, number = shown.key, shown.status, self.local.next_record_number()
         pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=status)
-        record = self._records[key] = StatusRecord(number=self.local.next_record_number(), report=pending)
+        record = self._records[key] = StatusRecord(number=number, report=pending, is_queued=shown.is_queued)
         return [
             SendStatus(home, key, record) if self._reads_records(home) else self.local.send(home, pending, protocol=PENDING)
             for home in self._homes(key)

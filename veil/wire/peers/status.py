@@ -33,6 +33,8 @@ class StatusRecord(Message, frozen=True, tag="veil/status-record.1"):
     report: Renew | PendingReason
     endorsements: Endorsements = UNENDORSED
     details: StatusDetails | None = None
+    is_queued: bool = False
+    """True if the replica waits because other rounds are ahead of its own."""
 
 
 StatusEntry = StatusRecord | UInt

@@ -8,14 +8,8 @@ from collections.abc import Iterable
 
 # These travel in messages whose released form has no room for another field.
 
-IN_QUEUE = "it waits for the committee"
 CANNOT_RESTORE = "Veil cannot restore this backup into the claim"
 NO_SUCH_PLATFORM = "does not exist for linux/"
-
-
-def is_queued(message: str) -> bool:
-    """True if a replica's status says that other rounds are ahead of its own."""
-    return message.startswith(IN_QUEUE)
 
 
 def restore_obstacle_in(notes: Iterable[str]) -> str:
@@ -29,6 +23,13 @@ def lacks_platform(message: str) -> bool:
 
 
 # These have a field, and are read only where an older release has left it out.
+
+IN_QUEUE = "it waits for the committee"
+
+
+def is_queued(message: str) -> bool:
+    """True if a replica's status says that other rounds are ahead of its own."""
+    return message.startswith(IN_QUEUE)
 
 
 def error_class_in(message: str) -> str:

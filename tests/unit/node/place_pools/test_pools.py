@@ -16,9 +16,8 @@ from veil.placement.settings import LAN
 from veil.types import ReplicaKey
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources, encode_envelope
-from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
+from veil.wire.placement.rounds import Bound, Leaf
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
-from veil.wire.released.sentences import IN_QUEUE
 from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.looptime
@@ -150,17 +149,18 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
     assert (len(cluster.waits), cluster.deleted) == (len(ALIKE), [])
 
 
-@pytest.mark.parametrize(("said_next", "pools"), [(IN_QUEUE, 1), ("a round is open", 0)])
-async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, said_next, pools):
+@pytest.mark.parametrize(("stays_queued", "pools"), [(True, 1), (False, 0)])
+async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, stays_queued, pools):
     read, node = {}, Mock(**{"upkeep.writer": AsyncMock(), "work.placement.local.settings": LAN})
     node.work.placement.local.random.bytes = bytes
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
     monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
     home = capability.PlacePoolsCapability(node)
-    for message in (IN_QUEUE, said_next):
+    (report,) = node.work.placement.follow_queue.call_args.args
+    for is_queued in (True, stays_queued):
         for one in ALIKE:
-            node.state.reports.on_unshown(one.keys[0], InstanceStatus(phase="Pending", message=message, observed_s=0))
+            report(one.keys[0], is_queued)
     read.update({one.envelope.object_id: Mock(envelope=one.envelope, generation=1) for one in ALIKE})
     await home.loops()[0].work()
     await asyncio.sleep(0)

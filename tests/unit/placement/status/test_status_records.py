@@ -8,13 +8,14 @@ from tests.unit.placement.simulator.doubles import Reports, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import NODE, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement import reasons
-from veil.placement.effects import SendStatus
+from veil.placement.effects import SendStatus, Show
 from veil.placement.rules.ranking import shard_of
 from veil.placement.status import inbox
 from veil.placement.status.inbox import StatusInbox
 from veil.wire.compatibility import STATUS_RECORDS
 from veil.wire.peers.status import StatusDetails, StatusRecord
 from veil.wire.placement.rounds import InstanceStatus, PendingReason
+from veil.wire.released.sentences import IN_QUEUE
 
 pytestmark = pytest.mark.simulation
 
@@ -118,3 +119,16 @@ def test_a_sender_fills_only_its_own_room(monkeypatch):
     records = [StatusRecord(number=1 + key.replica, report=PendingReason(*key, waits)) for key in world.keys[:3]]
     assert [kept.keep(world.peers[1], record) for record in records] == [True, True, False]
     assert kept.keep(world.peers[2], records[2])
+
+
+@pytest.mark.parametrize("is_updated", [True, False])
+def test_the_queue_is_a_field_and_a_sentence_only_for_older_nodes(is_updated):
+    world, queued = Reporting(capacity=replace(NODE, cpu_milli=0)), set()
+    world.home.core.statuses.on_waiting = lambda key, is_queued: queued.add((key.replica, is_queued))
+    coordinator = next(node for node in world.nodes if node.core.coordinator.shards.is_acting(shard_of(world.key.object_id)))
+    coordinator.core.local.peer_has = lambda peer, feature: is_updated
+    by_field = Show(world.key._replace(replica=1), InstanceStatus(phase="Pending"), is_queued=True)
+    by_words = Show(world.key._replace(replica=2), InstanceStatus(phase="Pending", message=IN_QUEUE))
+    world.perform(coordinator, coordinator.core._shown([by_field, by_words]))
+    world.pass_s(0.5)
+    assert queued >= {(1, is_updated), (2, not is_updated)}

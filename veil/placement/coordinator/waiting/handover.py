@@ -14,7 +14,6 @@ from veil.placement.rules.ranking import shard_of
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, Term
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.wire.placement.waiting import StillWaiting
-from veil.wire.released import sentences
 
 INHERITED_PAUSES_MAX = 4
 """How many of the longest pauses a coordinator accepts from its predecessor, which may lie to hold a replica up."""
@@ -87,7 +86,7 @@ class Handover:
             if entry is not None:
                 self._adopt(entry, told, heard_s)
                 reason, message = condition_of(told.status.reason), told.status.message
-                effects += self._conditions.show(key, reason, message, is_queued=sentences.is_queued(message))
+                effects += self._conditions.show(key, reason, message)
             if entry is not None or self.local.now() > heard_s + HEARD_LEASES * self.local.settings.lease_s:
                 del self._heard[key]
         return effects
