@@ -95,4 +95,6 @@ async def test_a_slot_leaves_an_organisation_that_is_taken_off_the_list(cluster:
             await api.create(PODS, {"metadata": {"name": f"for-{node}"}, "spec": task}, "listed")
         eventually(lambda node=node: shown(f"for-{node}") == [(node, "Succeeded")], what=f"a task on {node}")
         assert shown("listed") == [(node, "Running")]
+    cluster.veil("delete", "workloads", "for-node-2", "for-node-3", "listed", "-n", "listed")
+    eventually(lambda: not shown("listed"), what="the slot's end")
     cluster.veil("delete", "namespace", "listed")
