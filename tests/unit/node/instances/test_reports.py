@@ -126,14 +126,14 @@ async def test_what_coordinators_have_signed_has_no_place_in_the_log_yet(world: 
 
 
 async def test_every_field_of_the_status_is_said(world: World) -> None:
-    """Only the generation of a condition is not: an Instance has one."""
+    """A condition lacks only its generation, of which an Instance has one, and the error that a Node's can name."""
     world.register(world.other, name="node-2")
     world.reports.report(HELLO, FIRST, 0, InstanceStatus(phase="Running", restarts=1, started_s=1), bound(world.other.peer_id))
     world.reports.show_containers(ReplicaKey(HELLO, FIRST, 0), world.other.peer_id, [ContainerReport(name="main")])
     said, known = first(world)["status"], schema("Instance")["properties"]["status"]["properties"]
     assert set(said) == set(known)
     assert set(said["placement"]) == set(known["placement"]["properties"])
-    assert {*said["conditions"][0], "observedGeneration"} == set(known["conditions"]["items"]["properties"])
+    assert {*said["conditions"][0], "observedGeneration", "errorClass"} == set(known["conditions"]["items"]["properties"])
 
 
 @pytest.mark.parametrize("checked", [True, False])
