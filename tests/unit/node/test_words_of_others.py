@@ -117,6 +117,7 @@ FREE = {
     "RenewReply.reason": PEOPLE,
     "ReplicaWords.reason": COMPARED,
     "ReplicaWords.words": PEOPLE,
+    "StatusDetails.message": PEOPLE,
     "RequestHead.protocol": COMPARED,
     "Resources.containers": COMPARED,
     "Resources.needs.directories": COMPARED,

@@ -6,7 +6,7 @@ import pytest
 from msgspec import structs
 
 from tests.unit.placement.lying.held import bound_to
-from tests.unit.placement.rules.test_organisations import name
+from tests.unit.placement.rules.listed import name
 from tests.unit.placement.simulator.doubles import key_epoch_of, node_row, parts_of
 from tests.unit.placement.simulator.table import Table, body_of
 from veil.placement.gate.claims import ReplicaClaim, endorsement_of

@@ -3,34 +3,15 @@
 from dataclasses import replace
 
 import pytest
-from msgspec import structs
 
 from tests.unit.placement.committee.key_requests import key_share
 from tests.unit.placement.marks.marked_round import MarkedRound
+from tests.unit.placement.rules.listed import account, name
 from tests.unit.placement.simulator.table import Table
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company
-from veil.placement.rules.eligibility import anchored, eligible
-from veil.wire.codec import encode
-from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
+from veil.placement.rules.eligibility import eligible
 from veil.wire.placement.marks import MarkKeyRequest
-
-
-def account(number):
-    return "0x" + f"A{number}" * 20
-
-
-def name(table, *, workload=(), namespace=()):
-    """Node n is operated by account n. The workload and its namespace name the accounts of these numbers."""
-    table.view.node_rows[:] = [replace(row, operator=account(number)) for number, row in enumerate(table.view.node_rows)]
-    own, default = (tuple(bytes.fromhex(account(number)[2:]) for number in numbers) for numbers in (workload, namespace))
-    row, space = table.view.object(KINDS["Workload"], table.workload.id), table.workload.namespace
-    envelope = Envelope(kind="Namespace", namespace="", name=space, uid=bytes(16), organisations=default)
-    table.view.add(
-        replace(row, envelope=encode(structs.replace(read_envelope(row.envelope), organisations=own))),
-        replace(row, kind=KINDS["Namespace"], object_id=object_id(space, ""), envelope=encode(envelope)),
-    )
-    return anchored(table.view, table.workload.id).envelope
 
 
 def asked(table, envelope):
