@@ -12,7 +12,8 @@ from veil.types import Generation, ObjectId, PeerId, ReplicaKey
 
 @pytest.mark.long
 def test_the_shortest_day_places_all_that_fits_once(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--nodes", "20", "--workloads", "6", "--hours", "0.15", "--seed", "2", "--json"]) == 0
+    """The day of this seed spreads 50 replicas, so the lost site has some whichever nodes win the ties."""
+    assert main(["--nodes", "20", "--workloads", "6", "--hours", "0.15", "--seed", "3", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert found["unplaced"] == {"nowhere": 2}
     assert {"arrival", "burst", "daemonset", "one node", "lost site"} <= found["waiting_s"].keys()
