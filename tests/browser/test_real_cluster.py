@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.backups import NOTES, backup_secret
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually, kill, restart_node
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, kill, restart_node
+from tests.waiting import eventually
 from veil.cli.ui import words
 from veil.client.kubeconfig import load
 from veil.config import ENV_FILE

@@ -9,8 +9,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster
 from tests.e2e.cluster.full_rounds import is_checked, place_until
+from tests.waiting import eventually
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.placement.marks import MarkTranscript
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -18,8 +18,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually, restart_node
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
 from tests.seeds import SEED
+from tests.waiting import eventually
 from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id

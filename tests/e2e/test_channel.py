@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 
 from bench.channel import BLOCK_S, slow_down
-from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime
+from tests.waiting import eventually
 from veil.dev.layout import Layout
 
 UP_TIMEOUT_S = 180.0

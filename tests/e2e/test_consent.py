@@ -9,8 +9,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
 from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, epochs, hold, key, own_status
+from tests.waiting import eventually
 from veil.agent.machine.secret_reserve import FILE, SecretReserve
 from veil.types import Figures
 

@@ -18,8 +18,9 @@ import pytest
 
 from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.doubles.waiting import ENOUGH_S
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
+from tests.waiting import eventually
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect

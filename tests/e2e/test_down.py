@@ -9,8 +9,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import cgroups_of, processes_of
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

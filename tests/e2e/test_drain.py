@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.full_rounds import place_until
 from tests.e2e.cluster.machine import Watched
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

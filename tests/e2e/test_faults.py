@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, PATIENCE_S, Cluster, eventually, kill, restart_node
+from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, PATIENCE_S, Cluster, kill, restart_node
+from tests.waiting import eventually
 from veil.placement.settings import DEV
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]

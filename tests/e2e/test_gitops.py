@@ -9,8 +9,9 @@ from typing import Any
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually, restart_node
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
 from tests.integration.gitops.git_servers import Work
+from tests.waiting import eventually
 from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, object_id
 

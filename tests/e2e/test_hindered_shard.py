@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster
+from tests.waiting import eventually
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import Rpc
 from veil.chain.transactions.signer import LocalSigner

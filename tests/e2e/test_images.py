@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.images import manifest_of
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 BUSYBOX = "veil.dev/busybox:1"

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, condition, epochs, hold, key, own_status, switch_to
+from tests.waiting import eventually
 from veil.ceremony.sealing_keys import SealingKeys
 from veil.errors import Untrusted
 from veil.identity import Identity

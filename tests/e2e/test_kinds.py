@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster
 from tests.slowness import SLOWDOWN
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180 * SLOWDOWN)]
 

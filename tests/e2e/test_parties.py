@@ -15,7 +15,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes, unhexed
-from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

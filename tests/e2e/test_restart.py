@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.chain_state import freeze_chain
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import cut_power, processes_of
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

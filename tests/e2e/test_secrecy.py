@@ -13,7 +13,8 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.debian_image import build
-from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
+from tests.waiting import eventually
 from veil.config import load_settings
 from veil.node.runtimes import make_image_store
 

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.organisations.reader import Reader
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
+from tests.waiting import eventually
 from veil.runtime.daemon import available
 
 pytestmark = pytest.mark.e2e

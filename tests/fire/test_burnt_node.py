@@ -11,8 +11,9 @@ import pytest
 
 from tests.e2e.cluster import postgres_image
 from tests.e2e.cluster.backups import NOTES, backup_secret
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster
 from tests.e2e.cluster.machine import cut_power
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import psutil
 
-from tests.e2e.cluster.dev_cluster import eventually
 from tests.machine.disk import DISK, GUEST, HOST, KEY, ROOT
 from tests.slowness import SLOWDOWN
+from tests.waiting import eventually
 
 PATIENCE_S = 200
 """How long the guest may take for one thing. Emulated, it is some ten times slower than its host."""

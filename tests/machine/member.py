@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from tests.e2e.cluster.dev_cluster import eventually
 from tests.machine.disk import GUEST, HOST, typed
 from tests.machine.guest import PATIENCE_S, Guest, lend_port
 from tests.slowness import SLOWDOWN
+from tests.waiting import eventually
 from veil.chain.devchain import DevChain
 from veil.dev.layout import Layout
 from veil.dev.steps import Steps

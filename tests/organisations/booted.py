@@ -11,8 +11,8 @@ from pathlib import Path
 
 import psutil
 
-from tests.e2e.cluster.dev_cluster import eventually
 from tests.organisations.operator import Operator
+from tests.waiting import eventually
 from veil.members_chain.programs.install import FOLDERS, PINNED, program
 
 PREFIX = "/opt/veil"

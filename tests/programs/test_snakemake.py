@@ -5,9 +5,10 @@ import sys
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
 

@@ -17,12 +17,13 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.backups import backup_secret
-from tests.e2e.cluster.dev_cluster import LOG_LINES, PATIENCE_S, ROOT, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import LOG_LINES, PATIENCE_S, ROOT, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import running
 from tests.slowness import SLOWDOWN
 from tests.upgrade.chain_gate import ChainGate, chain_gate
 from tests.upgrade.released import ReleasedCluster, released_cluster
 from tests.upgrade.user import UP_TIMEOUT_S
+from tests.waiting import eventually
 from veil.types import Obj
 
 pytestmark = [

@@ -19,11 +19,12 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, hold, key, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
+from tests.waiting import eventually
 from veil import __version__
 from veil.wire.compatibility import OWN_CIRCUITS, release_of
 

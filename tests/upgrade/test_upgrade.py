@@ -23,7 +23,7 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.chain_state import freeze_chain
-from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster
 from tests.e2e.cluster.machine import Watched, cut_power, running
 from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, each_of, released_cluster, strangers
@@ -41,6 +41,7 @@ from tests.upgrade.user import (
     wait_for,
     workload,
 )
+from tests.waiting import eventually
 from veil import __version__
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of, version_text

@@ -8,7 +8,7 @@ from typing import Any
 
 import psutil
 
-from tests.e2e.cluster.dev_cluster import eventually
+from tests.waiting import eventually
 
 
 def freeze_chain(directory: Path) -> None:

@@ -6,9 +6,7 @@ import os
 import signal
 import subprocess
 import sys
-import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -147,24 +145,6 @@ def restart_node(cluster: Cluster, name: str) -> subprocess.Popen[bytes]:
 
 def kill(cluster: Cluster, name: str) -> None:
     os.kill(cluster.node(name)["pids"]["node"], signal.SIGKILL)
-
-
-LOOKS_SHARE = 0.25
-"""Of the time in which something is waited for. Most looks are programs that start: they take the processor from what they look
-at."""
-
-
-def eventually(check: Callable[[], Any], *, timeout_s: float = 30.0, what: str = "", every_s: float = 0.1) -> Any:
-    """The first true value of ``check``; fails the test after SLOWDOWN times ``timeout_s``."""
-    timeout_s *= SLOWDOWN
-    deadline = time.monotonic() + timeout_s
-    while True:
-        began_s = time.monotonic()
-        if value := check():
-            return value
-        if time.monotonic() > deadline:
-            pytest.fail(f"not within {timeout_s:.0f} s: {what or check}")
-        time.sleep(max(every_s, (time.monotonic() - began_s) * (1 / LOOKS_SHARE - 1)))
 
 
 def chosen_runtime() -> str:

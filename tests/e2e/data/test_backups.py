@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.backups import NOTES, backup_secret
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.slowness import SLOWDOWN
+from tests.waiting import eventually
 from veil.store.backup_records import rules_name, state_name
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300 * SLOWDOWN)]

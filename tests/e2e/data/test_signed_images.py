@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.integration.signatures.signing import ISSUER, SigningSite, signing_site
+from tests.waiting import eventually
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
+from tests.waiting import eventually
 from veil.runtime.images.busybox import busybox_layer, write_image
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import yaml
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.full_rounds import is_checked, place_until
+from tests.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
 

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

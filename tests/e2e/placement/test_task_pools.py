@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
+from tests.waiting import eventually
 from veil.client.api import ApiClient
 from veil.client.kinds import JOBS, PODS, Obj
 from veil.client.kubeconfig import load

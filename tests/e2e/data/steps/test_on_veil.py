@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.backups import backup_secret
-from tests.e2e.cluster.dev_cluster import Cluster, eventually, kill
+from tests.e2e.cluster.dev_cluster import Cluster, kill
 from tests.e2e.data.steps.clients import HELM
 from tests.e2e.data.steps.manifests import BACKUP_SECRET
 from tests.e2e.data.steps.model import KINDS, RESTART
@@ -17,6 +17,7 @@ from tests.e2e.data.steps.on_veil import OnVeil
 from tests.e2e.data.steps.play import play
 from tests.e2e.data.steps.walks import occurring, walks
 from tests.seeds import GIVEN, seed_or
+from tests.waiting import eventually
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.store.backup_records import rules_name, state_name
 
