@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 import psutil
@@ -25,7 +25,9 @@ from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.config import load_settings, write_settings
 from veil.errors import ChainUnavailable, HeadMismatch
+from veil.founding import report
 from veil.identity import Identity
+from veil.members_chain.status import STOPPED_S, ChainStatus, ValidatorStatus
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.node.conditions.health import Condition, NodeHealth
 from veil.store.journal import Journal
@@ -414,6 +416,24 @@ async def test_doctor_prints_a_table_with_what_to_do(veil: Veil, served: FakeNod
     said = json.loads(out)
     assert (code, said["exitCode"]) == (2, 2)
     assert {check["check"]: check["state"] for check in said["checks"]}["RuntimeReady"] == "fail"
+
+
+@pytest.mark.parametrize(("age_s", "code", "state"), [(1.0, 0, "ok"), (STOPPED_S, 2, "fail")])
+async def test_doctor_fails_while_the_members_chain_stands(
+    veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, age_s: float, code: int, state: str
+) -> None:
+    validators = tuple(ValidatorStatus(b"", name, name != "lab", False, name != "lab") for name in ("clinic", "lab", "uni"))
+    monkeypatch.setattr(report, "chain_status", AsyncMock(return_value=ChainStatus(7, age_s, False, 1, validators)))
+    overview = report.empty_report("ours", 3)
+    await report.add_chain(tmp_path, overview)
+    served.give(overview=Mock(report=AsyncMock(return_value=overview)))
+    await served.server.listen_unix(tmp_path / "api")
+    write(tmp_path / "config", {"test": unix_config(tmp_path / "api")}, "test")
+    served.store.put(a_node("n1", HERE, condition("Registered"), keyEpoch=EPOCH))
+    ran = await veil("doctor", "-o", "json")
+    (check,) = [check for check in json.loads(ran.out)["checks"] if check["check"] == "blocks"]
+    assert (ran.code, check["state"]) == (code, state)
+    assert check["message"].endswith("no signature of lab")
 
 
 async def test_doctor_of_a_node_that_does_not_answer_still_looks_at_its_directory(

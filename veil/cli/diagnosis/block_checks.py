@@ -1,0 +1,31 @@
+"""Checks for `veil doctor` that the members' chain makes blocks. Its endpoint answers, and a node is caught up, without any."""
+
+from collections.abc import Iterator
+
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.blocking import BlockingClient
+from veil.client.kinds import NODES
+from veil.client.requests import Call
+from veil.errors import Forbidden, NotFound
+
+RESTART = (
+    "start each silent machine, or its service veil-chain, and run `veil chain status` there. "
+    "If a machine is lost for good, all others run `veil chain recover`"
+)
+
+
+def findings(client: BlockingClient) -> Iterator[CheckResult]:
+    """Yields what `veil status` knows of the chain; nothing on an outside chain, or for a role that may not read it."""
+    try:
+        chain = client.send(Call(method="GET", path=f"{NODES.prefix}/overview")).get("chain")
+    except (Forbidden, NotFound):
+        return
+    if not chain:
+        return
+    names = ", ".join(validator["name"] for validator in chain["validators"] if not validator["signs"])
+    silence = f"; this machine gets no signature of {names}" if names else ""
+    if chain["stopped"]:
+        stop = f"the members' chain has stopped at block {chain['block']}, so nothing can be written to it"
+        yield CheckResult("blocks", Level.FAIL, stop + silence, RESTART if names else "run `veil chain status` on each machine")
+    else:
+        yield CheckResult("blocks", Level.OK, f"the members' chain is at block {chain['block']}{silence}")
