@@ -25,6 +25,7 @@ class FakeTrials(FakeWriter):
         self.statuses: list[Obj] = []
         self.asked: list[Admitted] = []
         self.open_at_once = 0
+        self.permissions = ""
         self.eligible, self.per_hour, self.is_heard = 3, 8, True
         self.written, self.removed = asyncio.Event(), asyncio.Event()
 
@@ -52,6 +53,9 @@ class FakeTrials(FakeWriter):
 
     def replicas_per_hour(self, trial: ObjectParts) -> int:
         return self.per_hour
+
+    def needed_permissions(self, trial: ObjectParts, reason: str) -> str:
+        return self.permissions
 
 
 async def answering(node: FakeNode, socket: Path) -> FakeTrials:

@@ -14,7 +14,17 @@ from veil.errors import ManifestInvalid, VeilError
 from veil.printable import indented, printable, printable_json
 
 _GOOD = {"True", "true", "Running", "Succeeded", "Active", "AllPlaced", "Available"}
-_BAD = {"False", "Failed", "Gone", "NoNodeFits", "Error", "FheUnavailable", "QuorumMissing", "DemandNotInEpoch"}
+_BAD = {
+    "False",
+    "Failed",
+    "Gone",
+    "NoNodeFits",
+    "PermissionNeeded",
+    "Error",
+    "FheUnavailable",
+    "QuorumMissing",
+    "DemandNotInEpoch",
+}
 _WAITING = {"Pending", "Creating", "Terminating", "Unknown", "Leaving", "Cordoned"}
 
 

@@ -229,6 +229,7 @@ class Duties:
         await self._parts.upkeep.notes.sync()
 
     async def _check_shown(self) -> None:
+        self._parts.state.reports.check_permissions()
         if self._parts.state.reports.check_shown():
             self._parts.circles.wake(Duty.STATUS)
 

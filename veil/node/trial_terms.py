@@ -1,6 +1,7 @@
 """Tells the API what a trial meets in this cluster: which nodes it would ask, and whether the committee counts that."""
 
 from veil.access.table import Content, reads
+from veil.node.instances.permissions import LIKE_FULL, needed_permissions
 from veil.node.view import NodeView
 from veil.objects.canonical import make_envelope
 from veil.objects.split import ObjectParts
@@ -8,7 +9,7 @@ from veil.placement.rules.company import strangers_of
 from veil.placement.rules.eligibility import selected
 from veil.types import PeerId
 from veil.wire.datasets import dataset_digests
-from veil.wire.objects import namespace_id
+from veil.wire.objects import Envelope, namespace_id
 
 
 class ClusterTerms:
@@ -30,6 +31,13 @@ class ClusterTerms:
         asks_strangers = strangers_of(self._view, trial.object_id) & self._eligible(trial)
         return self._view.policy().replicas_per_hour if asks_strangers else 0
 
+    def needed_permissions(self, trial: ObjectParts, reason: str) -> str:
+        if trial.resources is None or reason not in LIKE_FULL:
+            return ""
+        return needed_permissions(self._view, self._envelope(trial), trial.resources.needs)
+
     def _eligible(self, trial: ObjectParts) -> set[PeerId]:
-        datasets = dataset_digests(self._view.cluster, trial.datasets)
-        return selected(self._view, make_envelope(trial, uid=bytes(16), datasets=datasets))
+        return selected(self._view, self._envelope(trial))
+
+    def _envelope(self, trial: ObjectParts) -> Envelope:
+        return make_envelope(trial, uid=bytes(16), datasets=dataset_digests(self._view.cluster, trial.datasets))

@@ -25,6 +25,9 @@ HELD_ELSEWHERE = "HeldElsewhere"
 NO_ROOM_FOR_GROUP = "NoRoomForGroup"
 HOLD_EXPIRED = "HoldExpired"
 
+# of a replica that waits, as the node that shows it works out
+PERMISSION_NEEDED = "PermissionNeeded"
+
 # of a replica of a trial that is answered
 PLACE_FOUND = "PlaceFound"
 NO_PLACE_FOUND = "NoPlaceFound"

@@ -28,6 +28,7 @@ INSTANCES_MISSING = "InstancesMissing"
 PLACING = "Placing"
 STARTING = "Starting"
 SCALED_TO_ZERO = "ScaledToZero"
+OWNER_DEPARTED = "OwnerDeparted"
 WITHHELD = "Withheld"
 NOT_ENDED = "NotEnded"
 PAUSED = "Paused"
@@ -107,6 +108,16 @@ def withheld_status(workload: Obj, now: str) -> dict[str, Any]:
     verdict = _Verdict(
         None, WITHHELD, "its status is known only to the namespace's home nodes, and to nodes whose operator may view it"
     )
+    return _uncounted_status(workload, verdict, now)
+
+
+def departed_status(workload: Obj, now: str) -> dict[str, Any]:
+    """Returns the status of a workload that no node runs, because its organisation is no member."""
+    message = "the organisation that owns its namespace was expelled from the cluster, or has left it"
+    return _uncounted_status(workload, _Verdict(False, OWNER_DEPARTED, message), now)
+
+
+def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, Any]:
     before, generation = workload.get("status") or {}, int(workload["metadata"]["generation"])
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
     if desired.is_over:

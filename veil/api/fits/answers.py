@@ -14,6 +14,7 @@ from veil.wire.site_rules import SiteRule
 TIMED_OUT = "TimedOut"
 NO_CANDIDATES = "NoCandidates"
 NO_NODE_FITS = "NoNodeFits"
+PERMISSION_NEEDED = "PermissionNeeded"
 SHARED_CLAIM = "SharedClaim"
 CLAIM_MISSING = "ObjectMissing"
 
@@ -43,9 +44,7 @@ def reading_of(trial: Obj) -> TrialReading | None:
     ended = (trial.get("status") or {}).get("trial")
     if not ended:
         return None
-    if ended["reason"] in SEARCHED_TO_THE_END:
-        return TrialReading(ended["places"], ended["reason"])
-    if ended["reason"] in REFUSED_BY_SITES:
+    if ended["reason"] in SEARCHED_TO_THE_END | REFUSED_BY_SITES:
         return TrialReading(ended["places"], ended["reason"], ended.get("message", ""))
     so_far = f" after places for {ended['places']} of {ended['replicas']} replicas" if ended["places"] else ""
     why = ended.get("message") or "the cluster did not decide"
@@ -76,7 +75,7 @@ def worded(reading: TrialReading, replicas: int, *, together: bool) -> Obj:
         message += ", so none would start: it needs all places at once" if together else ""
     if fitting == 0 < replicas and reading.reason == NO_CANDIDATES:
         message = "no Active node matches its selector, affinity, datasets, runtime class and tolerations"
-    if answer is not FitAnswer.YES and reading.reason in REFUSED_BY_SITES:
+    if answer is not FitAnswer.YES and reading.reason in (*REFUSED_BY_SITES, PERMISSION_NEEDED):
         message += f": {reading.message}"
     reason = "" if answer is FitAnswer.YES else reading.reason
     return {"answer": answer.value, "replicas": replicas, "fitting": fitting, "reason": reason, "message": message}

@@ -19,3 +19,7 @@ class TrialTerms(Protocol):
     def replicas_per_hour(self, trial: ObjectParts) -> int:
         """Returns the hourly allowance that decisions about the trial take from; 0 if they are not counted."""
         ...
+
+    def needed_permissions(self, trial: ObjectParts, reason: str) -> str:
+        """Returns which operators have to permit what, if that can be why the trial ended as it did; else nothing."""
+        ...

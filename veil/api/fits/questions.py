@@ -132,7 +132,8 @@ class FitQuestions:
             reading = await self._reading(parts.namespace, parts.name)
             noted = await rounds.rounds(parts.namespace, parts.name) if rounds is not None else []
             item["cost"] = answers.cost_of(noted, per_hour, answered=parts.replicas if reading.fitting is not None else 0)
-            return reading
+            needed = self._terms.needed_permissions(parts, reading.reason)
+            return TrialReading(reading.fitting, answers.PERMISSION_NEEDED, needed) if needed else reading
         finally:
             if not await asyncio.shield(self._remove(parts.namespace, parts.name)):
                 item["notes"].append(LEFT_OVER)

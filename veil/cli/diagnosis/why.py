@@ -124,7 +124,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := instance_called(client, name, where)):
-        return of_instance(instance)
+        return _of_departed(client.find(WORKLOADS, instance["spec"]["workload"], where) or {}) or of_instance(instance)
     workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None and target == "keys":
         return [of_keys(client.list(NODES)["items"])]
@@ -149,6 +149,8 @@ def of_instance(instance: Obj) -> list[Diagnosis]:
 
 def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
     """Returns what keeps its instances back, those of one reason together; its own conditions where no instance says more."""
+    if departed := _of_departed(workload):
+        return departed
     if (workload.get("spec") or {}).get("trial"):
         return _of_trial(workload)
     grouped: dict[tuple[str, str], Diagnosis] = {}
@@ -173,6 +175,12 @@ def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
     if all(one.condition != "Placed" for one in grouped.values()) and any(map(_needs_the_user, grouped.values())):
         found = [one._replace(todo=MEND_FIRST) if one.reason == "Placing" else one for one in found]
     return found + list(grouped.values())
+
+
+def _of_departed(workload: Obj) -> list[Diagnosis]:
+    """Returns the one diagnosis of a workload whose organisation is no member: what its instances last reported is outdated."""
+    placed = find_condition(workload, "Placed")
+    return [_diagnosis("Workload", workload, "Placed", placed)] if placed.get("reason") == "OwnerDeparted" else []
 
 
 def _needs_the_user(diagnosis: Diagnosis) -> bool:
@@ -255,9 +263,9 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         return diagnosis._replace(notes=tuple(site_notes(diagnosis.message, workload, owner, client.list(NODES)["items"])))
     if diagnosis.kind == "Workload" and diagnosis.reason == "NoneReady":  # a DaemonSet without a site has no Instance
         return diagnosis._replace(notes=tuple(dataset_notes(_workload_of(client, where, diagnosis), client.list(NODES)["items"])))
-    if diagnosis.reason == "DatasetRefused":
+    if diagnosis.reason in ("DatasetRefused", "OwnerDeparted"):
         return diagnosis
-    if diagnosis.reason == "NoPlaceApart":
+    if diagnosis.reason in ("NoPlaceApart", "PermissionNeeded"):
         placement = _placement_of(client, where, diagnosis)
         return diagnosis._replace(notes=tuple(apart_notes(placement, client.list(NODES)["items"])))
     if diagnosis.kind == "Instance" and diagnosis.reason in ("DataStays", "WaitingForClaim"):

@@ -9,7 +9,7 @@ const STATES = { True: "Yes", False: "No", alive: "Answers", suspect: "Slow to a
 export const stateWords = (state) => STATES[state] ?? state;
 
 const REASONS = {
-  OOMKilled: "Out of memory", CrashLoopBackOff: "Keeps crashing", BackoffLimitExceeded: "Failed too often", NoNodeFits: "No node has room", Withheld: "Not shown to this node",
+  OOMKilled: "Out of memory", CrashLoopBackOff: "Keeps crashing", BackoffLimitExceeded: "Failed too often", NoNodeFits: "No node has room and permits it", Withheld: "Not shown to this node",
   Appending: "Being recorded", FheUnavailable: "A key holder cannot compute", QuorumMissing: "Too few key holders answer", DataStays: "Waits for its data's node",
   TransactionMined: "Written to the chain", EpochPublished: "New keys", EpochComplete: "Complete", NoNextEpoch: "None are planned", AllMembers: "All are still members",
   SwimAlive: "Answers", SwimDown: "Does not answer", SwimSuspect: "Slow to answer", InClass: "Works", ByPeers: "Others reach it", RenewalOff: "Off", RenewalNotDue: "Not due yet",

@@ -9,9 +9,11 @@ hears, so silence is not taken for the last word: after a lease nothing is calle
 
 import logging
 from collections.abc import Callable, Iterable
+from typing import Literal
 
 from msgspec.structs import replace
 
+from veil.access.departed import owner_has_departed
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.once import is_once
@@ -23,7 +25,9 @@ from veil.node.instances.containers import container_status, still_true
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
+from veil.node.instances.permissions import LIKE_FULL, with_permissions
 from veil.node.instances.replicas import instances_of, object_of, placed_instances
+from veil.node.view import NodeView
 from veil.objects.metadata.notes import following
 from veil.placement.holder import Holder
 from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
@@ -32,7 +36,7 @@ from veil.rollout.instance import desired_of, new_instance, observed_of, settles
 from veil.rollout.names import instance_name
 from veil.rollout.pod_identity import SINGLE_POD, changed, heard, is_of_once
 from veil.rollout.state import TERMINATING
-from veil.rollout.status import withheld_status, workload_status
+from veil.rollout.status import departed_status, withheld_status, workload_status
 from veil.rollout.surplus import surplus_of
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore, WatchEvent
@@ -79,6 +83,7 @@ class InstanceReports:
     ) -> None:
         self._store = store
         self._projection = projection
+        self._view = NodeView(projection, key_epoch=lambda: None)
         self._clock = clock
         self._shows = shows
         self._is_home = is_home
@@ -95,7 +100,7 @@ class InstanceReports:
         self._words: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
         self._computed: dict[tuple[str, str], list[str]] = {}
-        """Holds for each workload's last status whether its Instances were shown, how many had been ready for long enough, and
+        """Holds for each workload's last status its kind, how many Instances had been ready for long enough, and
         the versions of the workload and its Instances."""
         self._due = {_key(one) for one in store.list("Workload")}
         """The workloads whose status may have changed."""
@@ -250,7 +255,7 @@ class InstanceReports:
         if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
             live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
         key = _replica(of, (spec["generation"], spec["replica"]))
-        in_full = self._in_full(key, status) if bound is not None else status
+        in_full = self._in_full(key, status) if bound is not None else self._with_permissions(live, key, status)
         if bound is not None and status.has_begun and key in self._details:
             containers = list(map(container_status, self._details[key].containers))
         with self._store.batch(hurried=False):
@@ -258,6 +263,20 @@ class InstanceReports:
             shown = self._store.put({**live, "status": self._status(in_full, bound, before) | reported})
             self.events.changed(shown, before, shown["status"])
         self._note(of, (spec["generation"], spec["replica"]), (status, bound))
+
+    def _with_permissions(self, instance: Obj, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
+        workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
+        return status if workload is None else with_permissions(self._view, key, workload, status)
+
+    def check_permissions(self) -> None:
+        """Shows anew the waiting replicas whose permissions have changed: their coordinator's reason stays the same."""
+        for of, replicas in list(self._said.items()):
+            for numbers, (status, bound) in list(replicas.items()):
+                if bound is not None or status.reason not in LIKE_FULL:
+                    continue
+                live = self._find(*(key := _replica(of, numbers)))
+                if live and self._with_permissions(live, key, status).message != live.get("status", {}).get("message"):
+                    self._show(live, of, status, None)
 
     def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
         """Notes what was said of a replica; None forgets it."""
@@ -440,10 +459,15 @@ class InstanceReports:
             self._due.add(_key(obj))
 
     def check_shown(self) -> bool:
-        """Makes the workloads due whose Instances this node has begun or ceased to show. Returns True if there are any."""
-        turned = [key for key, made_of in self._computed.items() if made_of[0] != str(self._shows(object_id(*key)))]
+        """Makes the workloads due whose kind of status has changed. Returns True if there are any."""
+        turned = [key for key, made_of in self._computed.items() if made_of[0] != self._status_kind(object_id(*key))]
         self._due.update(turned)
         return bool(turned)
+
+    def _status_kind(self, of: ObjectId) -> Literal["departed", "shown", "withheld"]:
+        if owner_has_departed(self._projection, of):
+            return "departed"
+        return "shown" if self._shows(of) else "withheld"
 
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""
@@ -463,11 +487,12 @@ class InstanceReports:
         key, now_s = _key(workload), self._clock.now_s()
         if is_bare(workload["spec"]):
             self._relabel(workload)
-        mine, shown = instances_of(self._store, object_id(*key)), self._shows(object_id(*key))
+        mine, kind = instances_of(self._store, object_id(*key)), self._status_kind(object_id(*key))
         settled = sum(settles_s(workload, obj) <= now_s for obj in mine)
-        made_of, version = [str(shown), str(settled), *map(_version, mine)], _version(workload)
+        made_of, version = [kind, str(settled), *map(_version, mine)], _version(workload)
         if self._computed.get(key) != [*made_of, version]:
-            status = workload_status(workload, mine, rfc3339(now_s)) if shown else withheld_status(workload, rfc3339(now_s))
+            uncounted, now = departed_status if kind == "departed" else withheld_status, rfc3339(now_s)
+            status = workload_status(workload, mine, now) if kind == "shown" else uncounted(workload, now)
             version = _version(self._write_status(workload, status))
         self._computed[key] = [*made_of, version]
         return settled == len(mine)

@@ -22,7 +22,7 @@ from veil.types import PeerId
 from veil.wire.nodes import KeyEpoch, Profile
 from veil.wire.placement.rounds import Open
 
-NO_NODE_LEFT = RoundFailure(reasons.NO_NODE_FITS, "no eligible node with room accepts it")
+NO_NODE_LEFT = RoundFailure(reasons.NO_NODE_FITS, "no eligible node accepts it")
 
 TOLD_REFUSALS = (reasons.KEY_UNAVAILABLE, reasons.STORAGE_UNAVAILABLE)
 """Refusals by a node that has room. The user sees them in place of ``NoNodeFits``, because adding room would not help."""
@@ -94,7 +94,7 @@ def behind_no_room(entry: BacklogEntry, message: str) -> tuple[str, str]:
     if entry.spent:
         return (
             reasons.BUDGET_EXHAUSTED,
-            "no other node has room, and the epoch allows no more decisions about the remaining nodes",
+            "no other node accepts it, and the epoch allows no more decisions about the remaining nodes",
         )
     return reasons.NO_NODE_FITS, message
 

@@ -185,7 +185,7 @@ class Conditions:
     def told(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:
         """Returns the reason and the message that the user gets: room on other nodes would not help a replica that has data."""
         if reason == reasons.NO_NODE_FITS and self._has_data(key):
-            return reasons.DATA_STAYS, "the node that has its data is unreachable, or has no room"
+            return reasons.DATA_STAYS, "the node that has its data is unreachable, or does not accept it"
         return reason, message
 
     def _has_data(self, key: ReplicaKey) -> bool:

@@ -37,7 +37,7 @@ from veil.placement.local import Local
 from veil.placement.log.leaves import key_of
 from veil.placement.ports import EpochParts, WantedReplica
 from veil.placement.rules.apart import NO_RULES, Tally
-from veil.placement.rules.company import has_company, strangers_of
+from veil.placement.rules.company import has_company, permissions_of, strangers_of
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, eligible
 from veil.placement.rules.groups import group_size, places_with
 from veil.placement.rules.numbers import is_above, may_stay_above
@@ -648,7 +648,7 @@ class Coordinator:
         parts, found = self.local.epoch, anchored(self.local.view, key.object_id)
         demand = anchored_demand(self.local.view, key.object_id, parts.key_epoch.epoch) if parts else None
         able = frozenset(eligible(self.local.view, found.envelope)) if found else frozenset()
-        watched = able if len(able) <= NODES_WATCHED_MAX else None
+        watched = permissions_of(self.local.view, found, able) if found and len(able) <= NODES_WATCHED_MAX else None
         company = found is not None and has_company(self.local.view, key.object_id, found.envelope)
         strangers = strangers_of(self.local.view, key.object_id) if found is not None and found.envelope.apart else None
         limit = self.local.view.decision_limit(key.object_id)

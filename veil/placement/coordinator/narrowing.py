@@ -16,7 +16,7 @@ from veil.wire.placement.rounds import CANDIDATES_MAX, Exclusion
 from veil.wire.steering import is_at
 
 NO_DOMAIN_LEFT = reasons.NO_PLACE_APART, "every organisation, region or node that it may use has its share of the replicas"
-NO_ROOM_APART = reasons.NO_PLACE_APART, "no node with room is left where the workload's rules allow one more replica"
+NO_ROOM_APART = reasons.NO_PLACE_APART, "no node accepts it where the workload's rules allow one more replica"
 FEW_LEFT = reasons.FEW_CANDIDATES, "few nodes are left where it lacks a replica, and their operators have given no permission"
 
 

@@ -433,7 +433,7 @@ class Round:
             return self._give_up(RoundFailure(reasons.FHE_UNAVAILABLE, error.message[:100]))
         self.decided = True
         if not self._read.somebody_fits:
-            return [self._kept(), *self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node has room for it"))]
+            return [self._kept(), *self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node accepts it"))]
         let_go = self._let_go()
         self.phase = Phase.SHOWING
         return [*handed, *let_go, *self._consider_marks()]

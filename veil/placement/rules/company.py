@@ -22,7 +22,7 @@ from veil.store.organisations import organisations_for
 from veil.store.rows import NodeRow
 from veil.types import GIVEN, ObjectId, PeerId
 from veil.wire.objects import Envelope
-from veil.wire.offers import LEAVE_LABEL
+from veil.wire.offers import LEAVE_LABEL, NodeOffers
 
 
 def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> bool:
@@ -92,6 +92,16 @@ def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
 def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> bool:
     """True if ``peer`` belongs to the workload's organisation, or has given permission."""
     return peer not in strangers_of(view, object_id)
+
+
+def permissions_of(view: ClusterView, found: Anchored, peers: Iterable[PeerId]) -> frozenset[tuple[object, ...]]:
+    """Returns each of ``peers`` with what it publicly permits the workload: to leave data, and to use parts of its machine."""
+    closed = strangers_of(view, found.object_id) if found.envelope.steering.leaves_data else set()
+    rows, permissions = view.nodes().by_peer, set[tuple[object, ...]]()
+    for peer in peers:
+        offers = info.offers if (info := rows[peer].info) is not None else NodeOffers()
+        permissions.add((peer, peer not in closed, offers.network, offers.pid, offers.ipc, offers.nfs, offers.ports))
+    return frozenset(permissions)
 
 
 def _is_open_to(row: NodeRow, asker: Asker) -> bool:

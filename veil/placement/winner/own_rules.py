@@ -1,7 +1,7 @@
 """A node that is offered a replica checks the rules of its operator before it looks at its room.
 
 After a refusal it answers that coordinator's openings with "never", so that follow-up decisions mark other nodes. Another
-coordinator gets to hear the refusal itself: to the workload's owner it could only say that no node has room.
+coordinator gets to hear the refusal itself: to the workload's owner it could only say that no node accepts it.
 """
 
 from typing import NamedTuple

@@ -68,6 +68,13 @@ async def test_only_a_search_to_the_end_is_an_answer(
     assert (len(trials.asked), trials.open_now()) == (1, [])
 
 
+async def test_a_count_names_the_permission_that_would_raise_it(client: ApiClient, trials: FakeTrials) -> None:
+    trials.statuses, trials.permissions = [counted(1, 2)], "its claim needs the permission of lab"
+    item = await only(client, a_workload(replicas=2))
+    assert (item["answer"], item["fitting"], item["reason"]) == ("Some", 1, reasons.PERMISSION_NEEDED)
+    assert item["message"] == "1 of 2 replicas fits: its claim needs the permission of lab"
+
+
 async def test_a_group_that_fits_partly_would_not_start(client: ApiClient, trials: FakeTrials) -> None:
     trials.statuses = [counted(3, 4)]
     assert "none would start" in (await only(client, a_workload(replicas=4, together=True)))["message"]

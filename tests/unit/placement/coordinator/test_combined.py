@@ -9,6 +9,7 @@ from tests.unit.placement.coordinator.apart_world import ApartWorld, workload_ap
 from tests.unit.placement.simulator.doubles import identity_of, use_cheap_signatures
 from tests.unit.placement.simulator.groups import GROUP_SETTINGS
 from veil.placement import reasons
+from veil.placement.ports import Asker
 from veil.placement.rules.policies import Traits
 from veil.wire.apart import Apart
 from veil.wire.placement.rounds import InstanceStatus
@@ -97,8 +98,18 @@ def test_a_group_says_that_it_waits_for_the_node_with_its_data(world_of):
     world = world_of("abc", workload_apart(2, places=data_on(0, 2), together=True), rooms=[9, 9, 0])
     world.wait(20)
     told = {(status.reason, status.message) for node in world.nodes for status, _ in node.reports.shown.values()}
-    why = "2 places are needed at once, and the node that has the data of replica 1 is unreachable, or has no room"
+    why = "2 places are needed at once, and the node that has the data of replica 1 is unreachable, or does not accept it"
     assert told == {(reasons.DATA_STAYS, why)}
+
+
+def test_a_permission_for_data_ends_the_pause(world_of):
+    world = world_of("abc", workload_apart(1, places=data_on(None)), free=False)
+    world.wait(20)
+    assert running_on(world) == []
+    for node in world.nodes:
+        node.view.of = Asker(free=True)
+    world.wait(5)
+    assert len(running_on(world)) == 1
 
 
 # apart

@@ -98,7 +98,7 @@ def test_with_room_for_four_of_five_nothing_starts_until_there_is_room_for_all()
         assert not appends(world)
         assert world.held_since
         told = {(status.reason, status.message) for status in world.shown(ranks)}
-        message = "5 places are needed at once, and the eligible nodes do not have room for all of them"
+        message = "5 places are needed at once, and the eligible nodes do not accept all of them"
         assert told == {(reasons.NO_ROOM_FOR_GROUP, message)}
         assert len(world.shown(ranks)) == 5
         history = world.nodes[0].reports.history

@@ -7,22 +7,35 @@ _DOCTOR = "Run `veil doctor` on the committee's nodes: it says which part is mis
 PLACING: dict[str, tuple[Cause, str, str]] = {
     "NoNodeFits": (
         Cause.NONE_FITS,
-        "No candidate has room for it, or has what it needs on the machine: a free port, a directory, an NFS mount or the "
-        "host network. Another organisation's node accepts a claim only if it has the label veil.dev/ask-freely. With "
-        "anti-affinity, a node that has a replica takes no other.",
-        "Ask for less, make room, or add a node. Veil retries when a replica ends or a node joins, and otherwise about once an "
-        "hour, because each try costs decryptions.",
+        "No candidate accepts it, and a node does not say why. It may be full, or have the port in use or, with anti-affinity, "
+        "a replica already. Or a private rule of its operator forbids it: VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
+        "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS.",
+        "Ask the operators whether their rules permit it. If they do: Ask for less, make room, or add a node. Veil retries when "
+        "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions.",
+    ),
+    "PermissionNeeded": (
+        Cause.LEAVE_NEEDED,
+        "It asks for something that a node gives only with its operator's permission. Nodes that permit it already, if there "
+        "are any, do not accept this replica.",
+        "Ask an operator for the step that the message names, and Veil retries. If the permission is there, see "
+        "`veil why --reason NoNodeFits`.",
+    ),
+    "OwnerDeparted": (
+        Cause.LEAVE_NEEDED,
+        "The organisation that owns its namespace was expelled from the cluster, or has left it. No node runs its workloads. "
+        "The objects and the claims' data stay.",
+        "A majority of the organisations gives the namespace a new owner: `veil namespace rights transfer --timelock`.",
     ),
     "DataStays": (
         Cause.NONE_FITS,
-        "Only the node that has its data can run it, and this node is down or has no room.",
+        "Only the node that has its data can run it, and this node is down or full, or a rule of its operator forbids it.",
         "Start that node, make room on it, or update it. If it is lost, `veil restore` brings a backup to another node. To start "
         "without the data, delete its PersistentVolumeClaim, apply it again, and run `veil discard` on it.",
     ),
     "CapacityShort": (
         Cause.NONE_FITS,
-        "The chosen nodes checked their exact free capacity and declined.",
-        "Wait: the next round leaves them out. If this persists, ask for less, or add a node.",
+        "The chosen nodes read what exactly it needs, and declined. A node does not say why.",
+        "Wait: the next round leaves them out. If this persists, see `veil why --reason NoNodeFits`.",
     ),
     "EarlierRelease": (
         Cause.RUNTIME,

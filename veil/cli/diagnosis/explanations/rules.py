@@ -10,7 +10,8 @@ _TRIAL = (
 RULES: dict[str, tuple[Cause, str, str]] = {
     "NoRoomForGroup": (
         Cause.NONE_FITS,
-        "Its replicas start all at once or not at all, and there are places for only some of them. Veil has given these back.",
+        "Its replicas start all at once or not at all, and nodes accept only some of them. Veil has given these places back. "
+        "A node does not say whether it is full, or a rule of its operator forbids them.",
         "Ask for fewer or smaller replicas, or add a node. `veil fits -f FILE` says for how many there is a place. Veil retries "
         "with growing pauses. It tries at once when you scale the workload, or a node becomes eligible.",
     ),

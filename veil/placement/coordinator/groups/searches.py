@@ -164,7 +164,7 @@ class GroupSearches:
         told = self._host.conditions.told(key, reason, message)
         if not found.envelope.trial or (passing and (search is None or search.held_since_s is None)):
             if told[0] == reasons.DATA_STAYS:  # the whole group shows it
-                told = told[0], f"the node that has the data of replica {key.replica} is unreachable, or has no room"
+                told = told[0], f"the node that has the data of replica {key.replica} is unreachable, or does not accept it"
             return self._give_up(found, *told)
         if search is None or passing or not found.envelope.steering.leaves_data:
             return self._answer(found, *told)
@@ -255,7 +255,7 @@ class GroupSearches:
             for entry in missing:
                 self._host.conditions.forget(entry.wanted.key)  # the number in the message may have changed
             if reason == reasons.NO_NODE_FITS:
-                reason, message = reasons.NO_ROOM_FOR_GROUP, "the eligible nodes do not have room for all of them"
+                reason, message = reasons.NO_ROOM_FOR_GROUP, "the eligible nodes do not accept all of them"
             message = f"{_needed(len(missing))}, and {message}"
         return effects + self._show(missing, reason, message)
 
