@@ -26,16 +26,17 @@ class LastState:
         self.value: object = "no answer"
         self._check = check
         self._code: CodeType | None = getattr(check, "__code__", None)
+        self._parts = {self._code}
+        """The check, and the coroutine that it returns."""
         self._variables: dict[CodeType, dict[str, object]] = {}
         self._results: dict[FrameType, object] = {}
 
     def __enter__(self) -> Self:
-        self._other_hook = sys.getprofile()
         sys.setprofile(self._note)
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> bool:
-        sys.setprofile(self._other_hook)
+        sys.setprofile(None)
         if error is not None:
             self.value = error
         return isinstance(error, Exception)
@@ -54,14 +55,16 @@ class LastState:
             return
         if self._is_part_of_check(frame):
             self._variables[frame.f_code] = dict(frame.f_locals)
+            if inspect.iscoroutine(result):
+                self._parts.add(result.cr_code)
         elif self._is_part_of_check(frame.f_back):
             self._results[frame] = result  # a coroutine also "returns" whenever it waits; the last time counts
 
     def _is_part_of_check(self, frame: FrameType | None) -> bool:
         """True for the check, and for the lambdas and comprehensions that it calls."""
-        while frame and frame.f_code is not self._code and frame.f_code.co_name.startswith("<"):
+        while frame and frame.f_code not in self._parts and frame.f_code.co_name.startswith("<"):
             frame = frame.f_back
-        return frame is not None and frame.f_code is self._code
+        return frame is not None and frame.f_code in self._parts
 
 
 def _named_values(code: CodeType, variables: dict[str, object]) -> Iterator[tuple[str, object]]:

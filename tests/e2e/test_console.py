@@ -17,10 +17,9 @@ from typing import Any
 import pytest
 
 from tests.browser.wallet import NAME, PAGE, Wallet
-from tests.doubles.waiting import ENOUGH_S
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
-from tests.waiting import eventually
+from tests.waiting import ENOUGH_S, eventually
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect

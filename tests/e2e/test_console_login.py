@@ -7,9 +7,9 @@ import pytest
 from eth_account.messages import encode_defunct
 
 from tests.browser.wallet import NAME, PAGE
-from tests.doubles.waiting import ENOUGH_S, until
 from tests.oidc.office import open_office
 from tests.oidc.provider import ADA, running_provider
+from tests.waiting import ENOUGH_S, until
 from veil.chain.records import Right
 from veil.client.kubeconfig import KubeConfig, dump
 from veil.types import Secret

@@ -1,14 +1,12 @@
 """What a cluster's administrators give to a node, for tests that run its parts outside of a pod."""
 
-import asyncio
-import inspect
 import json
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from bench.kubernetes.cluster import Kubernetes
+from tests.waiting import until
 from veil.client.kubeconfig import KubeConfig
 from veil.config import KubernetesSettings
 from veil.types import Obj
@@ -68,10 +66,4 @@ def give_namespace(cluster: Kubernetes, name: str) -> GivenNamespace:
 
 async def eventually(what: str, look: Callable[[], Any]) -> Any:
     """Returns the first true value that ``look`` returns or, if that is awaitable, gives."""
-    end_s = time.monotonic() + DEADLINE_S
-    while time.monotonic() < end_s:
-        found = look()
-        if found := (await found if inspect.isawaitable(found) else found):
-            return found
-        await asyncio.sleep(POLL_S)
-    raise AssertionError(f"waited {DEADLINE_S:.0f} s for {what}")
+    return await until(look, DEADLINE_S, what=what, every_s=POLL_S)

@@ -31,6 +31,7 @@ def test_names_and_ports_answer_while_the_node_is_stopped(member: Member) -> Non
     member.guest.run("systemctl stop veil-node; systemctl daemon-reload; systemctl restart containerd")
     assert by_name(member) == notes()
     member.guest.run("systemctl start veil-node")
+    member.wait_until_ready()
 
 
 def test_systemd_restarts_a_killed_node(member: Member) -> None:

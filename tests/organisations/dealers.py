@@ -1,6 +1,7 @@
 """Operators who hold a joint ceremony, each with the command in a terminal of its own."""
 
 import asyncio
+import math
 import os
 import shutil
 import signal
@@ -9,6 +10,7 @@ from collections.abc import Sequence
 from tests.organisations.operator import Operator
 from tests.organisations.organisations import CEREMONY
 from tests.organisations.pages import blocks
+from tests.waiting import until
 
 CEREMONY_S = 3600.0
 
@@ -35,12 +37,8 @@ class Terminal:
         return self._log.read_text()
 
     async def until_it_shows(self, text: str) -> None:
-        while True:
-            has_ended = self._typing.done()
-            if text in self.shown:
-                return
-            assert not has_ended, f"{self.operator.name} has ended without {text!r}:\n{self.shown}"
-            await asyncio.sleep(0.1)
+        await until(lambda: self._typing.done() or text in self.shown, math.inf, every_s=0.1)  # the command has a deadline
+        assert text in self.shown, f"{self.operator.name} has ended without {text!r}:\n{self.shown}"
 
     def send(self, number: signal.Signals) -> None:
         os.kill(int(self._pid.read_text()), number)

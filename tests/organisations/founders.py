@@ -1,13 +1,11 @@
 """People who found a cluster by its page. Each types in a terminal, and answers the questions there."""
 
-import asyncio
 import json
 import os
 import pty
 import re
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,6 +15,7 @@ import psutil
 from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.organisations.pages import blocks
+from tests.waiting import until
 from veil.runtime.machine.detached import identify, read_record
 from veil.runtime.machine.leftovers import kill_all
 from veil.types import Obj
@@ -51,10 +50,7 @@ class Terminal:
             self.process.wait()
 
     async def _until(self, holds: Callable[[], object]) -> None:
-        deadline_s = time.monotonic() + PATIENCE_S
-        while not holds():
-            assert time.monotonic() < deadline_s, self.screen.read_text()
-            await asyncio.sleep(0.2)
+        await until(holds, PATIENCE_S, every_s=0.2, state=self.screen.read_text)
 
 
 class Founders:
@@ -96,15 +92,15 @@ class Founders:
         os.write(joining.keyboard, b"y\n")
 
     async def status(self, one: Operator, holds: Callable[[Obj], object], what: str, *, within_s: float = PATIENCE_S) -> Obj:
-        deadline_s = time.monotonic() + within_s
-        while True:
+        async def wanted_status() -> object:
             typed = await one.types("veil status -o json")
             assert typed.code == 0, typed.err
-            if holds(status := json.loads(typed.out)):
-                self.organisations.say(what)
-                return status
-            assert time.monotonic() < deadline_s, f"{what}: {typed.out}"
-            await asyncio.sleep(20)
+            status = json.loads(typed.out)
+            return status if holds(status) else None
+
+        status: Obj = await until(wanted_status, within_s, what=what, every_s=20)
+        self.organisations.say(what)
+        return status
 
     def close(self) -> None:
         for terminal in self.terminals:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from tests.organisations.operator import Operator
 from tests.storms.cluster import Cluster
+from tests.waiting import until
 from veil.chain.transactions.signer import LocalSigner
 
 REGISTRY, NODE, CEREMONY, UPKEEP = (
@@ -101,9 +102,8 @@ class Organisations:
     # what others wait for
 
     async def until(self, ask: Callable[[], Awaitable[str]], well: Callable[[str], object], what: str) -> None:
-        deadline_s, said = time.monotonic() + PATIENCE_S, await ask()
-        while not well(said):
-            assert time.monotonic() < deadline_s, f"not within {PATIENCE_S:.0f} s: {what}\n{said}"
-            await asyncio.sleep(1)
-            said = await ask()
+        async def is_well() -> object:
+            return well(await ask())
+
+        await until(is_well, PATIENCE_S, what=what, every_s=1)
         self.say(what)

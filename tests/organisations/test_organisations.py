@@ -15,7 +15,9 @@ from tests.organisations.leftovers import left_behind
 from tests.organisations.operator import Operator
 from tests.organisations.organisations import CEREMONY, NODE, PATIENCE_S, REGISTRY, UPKEEP, Organisations
 from tests.organisations.pages import blocks
+from tests.readiness import until_ready
 from tests.storms.cluster import machines
+from tests.waiting import until
 from veil.ceremony.post.shelf import PostShelf
 
 RUNS = 2
@@ -105,9 +107,7 @@ class Story(Organisations):
         """Returns when ``dealer`` has left one more message for the others."""
         shelf = PostShelf(Path((await dealer.types("echo $VEIL_DIR")).out.strip()))
         before = set(shelf.names())
-        async with asyncio.timeout(PATIENCE_S):
-            while before >= set(shelf.names()):
-                await asyncio.sleep(0.02)
+        await until(lambda: set(shelf.names()) - before, PATIENCE_S, every_s=0.02)
 
     async def reading(self) -> None:
         """Logs, at each organisation."""
@@ -136,7 +136,7 @@ class Story(Organisations):
         await self.runs_on(a, c, d)
         await b.machine.start_containerd()
         await b.follow(NODE, "3. Run it")
-        await b.machine.until_up()
+        await until_ready(b.machine.node_directory, PATIENCE_S)
 
     async def leaving(self) -> None:
         a, b, c, d = self.operators

@@ -5,7 +5,6 @@ import os
 import shutil
 import signal
 import tempfile
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
@@ -19,6 +18,7 @@ from tests.storms.chain import Chain, chain_on
 from tests.storms.disk import Disk
 from tests.storms.machine import Machine
 from tests.storms.meanwhile import meanwhile
+from tests.waiting import until
 from veil.chain.client import RegistryChain
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.records import Right
@@ -244,22 +244,16 @@ def _api(machine: Machine) -> ApiClient:
 
 
 async def _until_ready(machine: Machine) -> None:
-    """Raises NodeUnavailable with the conditions that are not met."""
-    deadline_s = time.monotonic() + READY_TIMEOUT_S
-    missing = "the API does not answer"
+    """Raises GaveUp with the conditions that are not met."""
+
+    async def is_ready() -> bool:
+        conditions = (await api.get(NODES, machine.name)).get("status", {}).get("conditions", [])
+        unmet = [entry for entry in conditions if entry["type"] not in DISPENSABLE and entry["status"] != "True"]
+        return len(conditions) > 1 and not unmet
+
+    what = f"{machine.name} is ready: see {machine.log_file}"
     async with _api(machine) as api:
-        while time.monotonic() < deadline_s:
-            try:
-                conditions = (await api.get(NODES, machine.name)).get("status", {}).get("conditions", [])
-                needed = [entry for entry in conditions if entry["type"] not in DISPENSABLE]
-                unmet = [f"{entry['type']}: {entry['reason']}" for entry in needed if entry["status"] != "True"]
-                if len(conditions) > 1 and not unmet:
-                    return
-                missing = "; ".join(unmet) or missing
-            except (NodeUnavailable, NotFound):
-                pass
-            await asyncio.sleep(_POLL_S)
-    raise NodeUnavailable(f"{machine.name} is not ready: {missing}", hint=f"see {machine.log_file}")
+        await until(is_ready, READY_TIMEOUT_S, what=what, every_s=_POLL_S, despite=(NodeUnavailable, NotFound))
 
 
 async def _namespace(cluster: Cluster, members: Sequence[_Member], home: Sequence[PeerId], contract: Address) -> None:

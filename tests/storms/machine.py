@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 import psutil
 
 from tests.storms.cables import Cable
+from tests.waiting import GaveUp, until
 from veil.errors import RuntimeUnavailable
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
@@ -132,11 +133,13 @@ class Machine:
             await asyncio.sleep(_POLL_S)
 
     async def until_up(self) -> None:
-        """Until node and containerd take connections, or UP_TIMEOUT_S: then whoever asks for what runs finds out."""
-        deadline_s = time.monotonic() + UP_TIMEOUT_S
+        """Until node and containerd take connections, or UP_TIMEOUT_S: then whoever asks for what runs finds out.
+
+        It is for a node that cannot accept work yet: amid faults, or before the first keys. Else see ``tests/readiness.py``.
+        """
         sockets = (self.containerd.socket, self.node_directory / "api.sock")
-        while time.monotonic() < deadline_s and not all(map(_accepts, sockets)):
-            await asyncio.sleep(_POLL_S)
+        with contextlib.suppress(GaveUp):
+            await until(lambda: all(map(_accepts, sockets)), UP_TIMEOUT_S, every_s=_POLL_S)
 
     def cut_power(self) -> None:
         """Every process, mount and cgroup of it is gone at once, and what a machine keeps in memory. Files stay."""

@@ -7,6 +7,7 @@ What runs is judged by the machine's processes, rights by who is refused.
 `make test-upgrade` takes every release through that flow. `make test-all` does so with the oldest and the newest.
 """
 
+import asyncio
 import json
 import os
 import re
@@ -26,6 +27,7 @@ from tests.e2e.cluster.chain_state import freeze_chain
 from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster
 from tests.e2e.cluster.machine import Watched, cut_power, running
 from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
+from tests.readiness import until_ready
 from tests.upgrade.released import RELEASES, ReleasedCluster, each_of, released_cluster, strangers
 from tests.upgrade.user import (
     APART,
@@ -85,6 +87,7 @@ def come_back(cluster: Cluster, old: ReleasedCluster) -> None:
     environment = {**os.environ, "PYTHONPATH": str(ROOT)}
     starting = [subprocess.Popen([*command, name], cwd=ROOT, env=environment) for name in ("node-1", "node-2")]
     assert [one.wait(timeout=UP_TIMEOUT_S) for one in starting] == [0, 0], "a node does not start on what the old version left"
+    asyncio.run(until_ready(Path(cluster.members["node-3"]["directory"]), UP_TIMEOUT_S))
 
 
 def code_of(cluster: Cluster, name: str, tree: Path) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 
 
 @pytest.fixture

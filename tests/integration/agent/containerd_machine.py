@@ -9,7 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.machine.consent import Consent
@@ -99,10 +99,11 @@ class Machine:
                 await asyncio.sleep(0.02)
 
     async def until(self, condition: Callable[[dict[str, int]], Any], timeout_s: float = 30.0) -> float:
+        async def holds() -> object:
+            return condition(await self.pids())
+
         began_s = time.monotonic()
-        while not condition(pids := await self.pids()):
-            assert time.monotonic() - began_s < timeout_s, (pids, self.agent.statuses())
-            await asyncio.sleep(0.01)
+        await until(holds, timeout_s, every_s=0.01, state=self.agent.statuses)
         return time.monotonic() - began_s
 
 

@@ -6,7 +6,6 @@ import re
 import signal
 import statistics
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -15,6 +14,7 @@ import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
+from tests.waiting import until
 from veil.agent.machine import evictions
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -74,21 +74,16 @@ async def test_probes_and_init_containers(machine: Machine) -> None:
     machine.agent.set_desired({wanted.key: replace(wanted, spec=template)})
     id, status = f"{wanted.key.text}-main", machine.agent.statuses
 
-    async def until(condition: Callable[[], Any]) -> None:
-        async with asyncio.timeout(30):
-            while not condition():
-                await asyncio.sleep(0.02)
-
-    await until(lambda: status().get(wanted.key) and status()[wanted.key].ready)
+    await until(lambda: status().get(wanted.key) and status()[wanted.key].ready, timeout_s=30)
     assert b"prepared\n" in b"".join(
         [piece async for piece in machine.agent.sessions.logs(wanted.key, LogOptions(container="first"))]
     )
     await machine.runtime.exec(id, ["mv", "/www/health", "/www/away"])
-    await until(lambda: status()[wanted.key].reason == "NotReady")
+    await until(lambda: status()[wanted.key].reason == "NotReady", timeout_s=30)
     assert status()[wanted.key].restarts == 0
     await machine.runtime.exec(id, ["touch", "/www/sick"])
-    await until(lambda: status()[wanted.key].restarts == 1)
-    await until(lambda: status()[wanted.key].ready)
+    await until(lambda: status()[wanted.key].restarts == 1, timeout_s=30)
+    await until(lambda: status()[wanted.key].ready, timeout_s=30)
 
 
 async def test_what_is_done_at_the_start_and_in_which_order_all_end(machine: Machine) -> None:
@@ -161,9 +156,7 @@ async def test_volumes_are_shared_kept_through_restarts_and_gone_with_their_inst
     await machine.until(lambda pids: pids.get(id, 0) not in (0, before[id]))
     assert await machine.said(key, 6) == ["from first", "more", "from first", "s3cret", "of the node", refused]
     machine.agent.set_desired({})
-    async with asyncio.timeout(30):
-        while (machine.directory / "volumes" / key.text).exists():
-            await asyncio.sleep(0.02)
+    await until(lambda: not (machine.directory / "volumes" / key.text).exists(), 30, every_s=0.02)
     assert in_memory() == []
     assert (shared / "there").read_text() == "of the node\n"
 

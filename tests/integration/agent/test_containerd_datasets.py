@@ -6,11 +6,13 @@ import shutil
 import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
+from tests.waiting import until
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.network.firewall import gateway_of
 from veil.agent.network.networks import networks_in
@@ -121,10 +123,9 @@ async def test_a_program_on_a_dataset(machine: Machine, services: CarrierSupervi
         return "I am" in await run(source, f"printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w {wait_s} {address} 8080")
 
     async def until_reached(source: DesiredInstance, *addresses: str) -> None:
-        async with asyncio.timeout(120):
-            for address in addresses:
-                while not await reaches(source, address, 5):
-                    await asyncio.sleep(0.1)
+        deadline_s = time.monotonic() + 120
+        for address in addresses:
+            await until(partial(reaches, source, address, 5), deadline_s - time.monotonic(), every_s=0.1)
 
     def ways_to(one: DesiredInstance) -> tuple[str, str]:
         """Its link's address, which the firewall judges, and its service's, which the carrier does."""

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.ports import free_port
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
+from tests.waiting import ENOUGH_S, until
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import network_of
 from veil.types import ReplicaKey
@@ -107,9 +107,7 @@ async def test_nothing_is_left_of_a_network(machine: Machine) -> None:
     address = address_in(machine, key)
     assert f" {port} : {address} " in rules()
     machine.agent.set_desired({})
-    async with asyncio.timeout(ENOUGH_S):
-        while machine.networks.instances():
-            await asyncio.sleep(0.05)
+    await until(lambda: not machine.networks.instances(), every_s=0.05)
     assert address not in rules()
     assert str(machine.directory) not in Path("/proc/self/mountinfo").read_text()
     left = [path.name for path in (machine.directory / "networks" / "addresses").rglob("10.*")]

@@ -8,8 +8,8 @@ from ipaddress import IPv4Address
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
+from tests.waiting import ENOUGH_S
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in
 from veil.identity import Identity

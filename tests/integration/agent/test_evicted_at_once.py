@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.agent.containers import Containers
 from veil.agent.grace import Grace
 from veil.agent.plan.keys import container_id, container_labels

@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
+from tests.waiting import until
 from veil.agent.machine import evictions
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime import daemon
@@ -57,23 +58,17 @@ async def test_a_disk_that_fills_up_and_is_emptied(
     ids = {key: f"{key.text}-main" for key in (first.key, second.key, third.key)}
 
     async def until_said(one: DesiredInstance, reason: str) -> None:
-        async with asyncio.timeout(60):
-            while machine.agent.statuses()[one.key].reason != reason:
-                await asyncio.sleep(0.05)
+        await until(lambda: machine.agent.statuses()[one.key].reason == reason, 60, every_s=0.05)
 
     machine.agent.set_desired({first.key: first})
     await machine.until(lambda pids: ids[first.key] in pids)
     machine.agent.set_desired({first.key: first, second.key: second})
     await machine.until(lambda pids: {ids[first.key], ids[second.key]} <= set(pids))
     pid = (await machine.pids())[ids[first.key]]
-    async with asyncio.timeout(60):
-        while psutil.disk_usage(str(small.directory)).free > 0:
-            await asyncio.sleep(0.05)
+    await until(lambda: psutil.disk_usage(str(small.directory)).free <= 0, 60, every_s=0.05)
 
     machine.agent.set_desired({one.key: one for one in (first, second, third)})
-    async with asyncio.timeout(30):
-        while third.key not in machine.agent.statuses():
-            await asyncio.sleep(0.05)
+    await until(lambda: third.key in machine.agent.statuses(), 30, every_s=0.05)
     await until_said(third, "DiskPressure")
     assert (await machine.pids())[ids[first.key]] == pid, "what runs goes on"
     assert machine.agent.statuses()[first.key].restarts == 0

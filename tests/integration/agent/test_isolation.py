@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from bench.mesh.wires import Wire
+from tests import waiting
 from tests.doubles.policies import read_policies
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import (
     INTERNET,
     LINK_LOCAL,
@@ -32,6 +32,7 @@ from tests.integration.agent.company import (
     run,
 )
 from tests.seeds import SEED
+from tests.waiting import ENOUGH_S
 from veil.agent.network.networks import Networks, bridge_name, networks_in
 from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.network_spec import Network
@@ -122,9 +123,7 @@ def listen(address: str, port: int) -> socket.socket:
 async def until(condition: Callable[[], bool]) -> float:
     """Gives back how long it took."""
     began_s = time.monotonic()
-    while not await asyncio.to_thread(condition):
-        assert time.monotonic() - began_s < ENOUGH_S
-        await asyncio.sleep(0.01)
+    await waiting.until(lambda: asyncio.to_thread(condition), every_s=0.01)
     return time.monotonic() - began_s
 
 

@@ -13,8 +13,8 @@ from typing import Any
 import psutil
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent import agent_process
+from tests.waiting import ENOUGH_S, until
 from veil.agent.agent import Agent, AgentSetup
 from veil.runtime.ports import Container, ContainerState
 from veil.runtime.process import ProcessRuntime
@@ -63,10 +63,11 @@ class Machine:
         return {view.id: view.started_s for view in await self.runtime.list() if view.state is ContainerState.RUNNING}
 
     async def until(self, condition: Callable[[list[Container]], Any], timeout_s: float = 30.0) -> float:
+        async def holds() -> object:
+            return condition(await self.runtime.list())
+
         began_s = time.monotonic()
-        while not condition(views := await self.runtime.list()):
-            assert time.monotonic() - began_s < timeout_s, views
-            await asyncio.sleep(0.005)
+        await until(holds, timeout_s)
         return time.monotonic() - began_s
 
 
@@ -140,18 +141,14 @@ async def test_removal_and_logs(machine: Machine) -> None:
     agent.set_desired({})
     await machine.until(lambda views: not views)
     assert not psutil.pid_exists(pid)
-    async with asyncio.timeout(ENOUGH_S):
-        while list((machine.directory / "logs").iterdir()):
-            await asyncio.sleep(0.01)
+    await until(lambda: not list((machine.directory / "logs").iterdir()), every_s=0.01)
 
 
 async def test_a_crash_loop_backs_off(machine: Machine) -> None:
     agent = await machine.start()
     one = agent_process.desired(1, "exit 3")
     agent.set_desired({one.key: one})
-    async with asyncio.timeout(ENOUGH_S):
-        while not machine.statuses or machine.statuses[-1].reason != "CrashLoopBackOff":
-            await asyncio.sleep(0.01)
+    await until(lambda: machine.statuses and machine.statuses[-1].reason == "CrashLoopBackOff", every_s=0.01)
     await asyncio.sleep(0.5)
     status = machine.statuses[-1]
     assert (status.phase, status.exit_code, status.restarts) == ("Creating", 3, 1)

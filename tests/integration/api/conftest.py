@@ -10,7 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.doubles.api import FakeNode
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kubeconfig import KubeConfig, write

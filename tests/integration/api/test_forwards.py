@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.agent.network.connections import connect
 from veil.runtime.machine.netns import tcp_socket
 from veil.runtime.ports import ExecSession

@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from typing import Any
 
 import aiohttp
@@ -10,7 +10,7 @@ import kopf
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import until
 from veil.client.kinds import WORKLOADS
 
 GROUP = ("veil.dev", "v1alpha1", "workloads")
@@ -71,12 +71,6 @@ async def operator(served: FakeNode) -> AsyncIterator[Operator]:
     await running.start()
     yield running
     await running.stop()
-
-
-async def until(holds: Callable[[], bool]) -> None:
-    async with asyncio.timeout(ENOUGH_S):
-        while not holds():
-            await asyncio.sleep(0.02)
 
 
 async def test_the_operator_sees_create_update_and_delete_and_writes_status(served: FakeNode, operator: Operator) -> None:

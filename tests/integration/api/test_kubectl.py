@@ -12,7 +12,8 @@ import yaml
 from aiohttp import web
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
-from tests.doubles.waiting import ENOUGH_S, calls, until
+from tests.doubles.calls import calls
+from tests.waiting import until
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
 from veil.manifest.claims import own_address
@@ -108,9 +109,7 @@ async def test_pods_and_logs(served: FakeNode, kubectl: Run) -> None:
     assert (await kubectl("logs", "hello-1-0")).out == "one\ntwo\n"
     assert (await kubectl("logs", "hello-1-0", "--tail=1", "--since=1m")).out == "two\n"
     following = asyncio.create_task(kubectl("logs", "-f", "hello-1-0"))
-    async with asyncio.timeout(ENOUGH_S):
-        while not any(options.follow for _, options in served.logs.asked):
-            await asyncio.sleep(0.02)
+    await until(lambda: any(options.follow for _, options in served.logs.asked), every_s=0.02)
     served.logs.lines["hello-1-0"].append(b"three\n")
     served.logs.finished = True
     served.logs.more.set()

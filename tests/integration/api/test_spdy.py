@@ -9,7 +9,7 @@ import pytest
 from aiohttp import ClientSession, UnixConnector, web
 
 from tests.doubles.api import FakeNode, an_instance
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import until
 from veil.errors import ContainerFailed
 
 Run = Callable[..., Awaitable[Any]]
@@ -41,9 +41,7 @@ async def test_a_command_with_its_input_its_end_and_its_errors(served: FakeNode,
 async def test_attach(served: FakeNode, old: Run) -> None:
     served.logs.lines["hello-1-0"] = [b"before\n"]
     attached = asyncio.create_task(old("attach", "hello-1-0"))
-    async with asyncio.timeout(ENOUGH_S):
-        while not served.logs.asked:
-            await asyncio.sleep(0.02)
+    await until(lambda: served.logs.asked, every_s=0.02)
     served.logs.lines["hello-1-0"].append(b"after\n")
     served.logs.finished = True
     served.logs.more.set()

@@ -3,12 +3,12 @@
 import contextlib
 import socket
 import subprocess
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from tests.integration.backups.claims import TOOLS
+from tests.waiting import GaveUp, blocking_until
 
 MINIO = TOOLS / "minio" / "bin" / "minio"
 LOGIN = {"AWS_ACCESS_KEY_ID": "the-tests-user", "AWS_SECRET_ACCESS_KEY": "the-tests-secret"}
@@ -33,12 +33,9 @@ def _serving(command: Callable[[int], list[str]], variables: dict[str, str], ask
 
 
 def _answers(server: "subprocess.Popen[bytes]", port: int, ask: Callable[[int], bool]) -> bool:
-    deadline_s = time.monotonic() + 90
-    while server.poll() is None and time.monotonic() < deadline_s:
-        with contextlib.suppress(OSError):
-            if ask(port):
-                return True
-        time.sleep(0.05)
+    with contextlib.suppress(GaveUp):
+        blocking_until(lambda: server.poll() is not None or ask(port), 90, every_s=0.05, despite=(OSError,))
+        return server.poll() is None
     return False
 
 

@@ -13,6 +13,7 @@ import psutil
 import pytest
 
 from tests.integration.backups.claims import KEY, CopiedClaim, described, fails
+from tests.waiting import until
 
 
 @contextlib.contextmanager
@@ -29,9 +30,7 @@ async def running_backup(claim: CopiedClaim) -> tuple["asyncio.Task[object]", ps
     (claim.data / "large").write_bytes(os.urandom(1 << 20))
     os.truncate(claim.data / "large", 1 << 40)
     task: asyncio.Task[object] = asyncio.create_task(claim.copy())
-    async with asyncio.timeout(60):
-        while not any(len(one.name) == 64 for one in (claim.written.path / "locks").iterdir()):
-            await asyncio.sleep(0.02)
+    await until(lambda: any(len(one.name) == 64 for one in (claim.written.path / "locks").iterdir()), 60, every_s=0.02)
     for one in psutil.Process().children(recursive=True):
         with contextlib.suppress(psutil.Error):
             if one.cmdline()[:1] == ["/veil/restic"]:

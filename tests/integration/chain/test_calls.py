@@ -13,6 +13,7 @@ from aiohttp.test_utils import TestServer
 
 from tests.integration.chain.clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
+from tests.waiting import until
 from veil.chain import contract
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints import finality
@@ -57,12 +58,6 @@ class Looks:
     async def _pause_after_one(self) -> None:
         self.count += 1
         await self._pause()
-
-
-async def until(said: Any, *, timeout_s: float = 20) -> None:
-    async with asyncio.timeout(timeout_s):
-        while not said():
-            await asyncio.sleep(0.02)
 
 
 @asynccontextmanager
@@ -123,10 +118,12 @@ async def test_a_block_that_the_endpoint_announces_is_read_without_polling(
     chain, writer = await deployed.client(), await deployed.client()
     monkeypatch.setattr(PollPace, "pause_s", 3600.0)
     async with reading(chain) as items:
-        await until(lambda: chain._pace._is_told)
+        await until(lambda: chain._pace._is_told, timeout_s=20)
         for count, name in enumerate(("one", "two", "three"), start=1):
             await writer.apply_object(1, object_id(name, ""), Generation(0), b"space")
-            await until(lambda count=count: sum(isinstance(event, ObjectApplied) for event in events_in(items)) == count)
+            await until(
+                lambda count=count: sum(isinstance(event, ObjectApplied) for event in events_in(items)) == count, timeout_s=20
+            )
     assert not chain._pace._is_told, "the subscription ends with the reader"
 
 
@@ -142,17 +139,19 @@ async def test_levels_are_asked_for_while_an_event_waits_for_them(profile: Profi
         looks = Looks(chain)
         async with reading(chain) as items:
             await chain.apply_object(1, object_id("default", ""), Generation(0), b"space")
-            await until(lambda: any(isinstance(item, BlockEvents) and item.events for item in items))
+            await until(lambda: any(isinstance(item, BlockEvents) and item.events for item in items), timeout_s=20)
             newest = int(await deployed.rpc.call(str, "eth_blockNumber"), 16)
             await deployed.mine(4)
             if profile.levels:
-                await until(lambda: Finality.FINALIZED in {item.finality for item in _levels(items) if item.block >= newest})
+                await until(
+                    lambda: Finality.FINALIZED in {item.finality for item in _levels(items) if item.block >= newest}, timeout_s=20
+                )
                 assert chain.missing_levels == []
             else:
-                await until(lambda: chain.missing_levels == [Finality.SAFE, Finality.FINALIZED])
-            await until(lambda before=looks.count: looks.count > before)
+                await until(lambda: chain.missing_levels == [Finality.SAFE, Finality.FINALIZED], timeout_s=20)
+            await until(lambda before=looks.count: looks.count > before, timeout_s=20)
             before, asked = looks.count, _asked(endpoint)
-            await until(lambda: looks.count >= before + 20)
+            await until(lambda: looks.count >= before + 20, timeout_s=20)
             assert _asked(endpoint) - asked <= looks.count - before + 5, "the newest block each time, and seldom another"
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.rpc import Rpc
@@ -57,15 +57,11 @@ async def test_it_survives_kill_and_its_launcher(tmp_path: Path) -> None:
         seen = [item async for item in _until_head(stream, first + 1)]
         assert isinstance(seen[-1], BlockEvents)
         before, url = await _block(chain.rpc_url), chain.rpc_url
-        async with asyncio.timeout(ENOUGH_S):
-            while _written(tmp_path / "chain" / "anvil.json") < before:
-                await asyncio.sleep(0.02)
+        await until(lambda: _written(tmp_path / "chain" / "anvil.json") >= before, every_s=0.02)
         os.kill(chain.pid, signal.SIGKILL)
         again = DevChain(tmp_path / "chain")
         assert again.pid == chain.pid
-        async with asyncio.timeout(ENOUGH_S):
-            while chain.running():
-                await asyncio.sleep(0.01)
+        await until(lambda: not chain.running(), every_s=0.01)
         await again.start()
         assert again.rpc_url == url, "others have recorded its address"
         assert await _block(url) >= before

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from tests import waiting
 from tests.doubles.mesh.network import FakeNetwork
-from tests.doubles.waiting import ENOUGH_S
 from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
@@ -57,10 +57,13 @@ async def test_operators_mark_a_dead_node_and_it_comes_back(deployed: Any) -> No
         network.set_state(identity.peer_id, PeerState.ALIVE, incarnation=int(time.time()))
 
     async def until(done: Callable[[], bool], *syncing: DownMarks) -> None:
-        async with asyncio.timeout(ENOUGH_S):
-            while not done():
-                await asyncio.gather(*(one.sync() for one in syncing))
-                await asyncio.sleep(0.02)
+        async def is_done() -> object:
+            if done():
+                return True
+            await asyncio.gather(*(marks.sync() for marks in syncing))
+            return False
+
+        await waiting.until(is_done, every_s=0.02)
 
     def mark() -> int | None:
         row = projections[0].node(lost)

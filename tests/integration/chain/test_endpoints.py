@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.liar import liar
+from tests.waiting import until
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints import failover as module
 from veil.chain.events import logs
@@ -114,12 +115,6 @@ async def write(deployed: Any, count: int, *, first: int = 0) -> None:
         await chain.apply_object(2, object_id("default", f"w{index}"), Generation(0), b"%d" % index)
 
 
-async def until(said: Callable[[], bool], *, timeout_s: float = 20) -> None:
-    async with asyncio.timeout(timeout_s):
-        while not said():
-            await asyncio.sleep(0.02)
-
-
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "COMPARE_EVERY_S", 0.2)
@@ -152,7 +147,7 @@ async def test_a_consistent_omission_is_found_by_the_majority_and_undone(deploye
             told = await truth.head()
             censor.head, censor.shown = shown(told), told.rv
             await write(deployed, 3, first=3)
-            await until(lambda: bool(chain.endpoints.complaints))
+            await until(lambda: bool(chain.endpoints.complaints), timeout_s=20)
             await equals_a_replay(projection, deployed)
         (complaint,) = chain.endpoints.complaints
         assert complaint.startswith(f"{found.urls[0]} shows other events up to block")
@@ -237,14 +232,14 @@ async def test_two_that_contradict_each_other_are_both_doubted(deployed: Any) ->
         projection = Projection(None, chain.cluster)
         censor.head, censor.shown = shown(told), told.rv
         await write(deployed, 1, first=2)
-        await until(lambda: bool(chain.endpoints.complaints))
+        await until(lambda: bool(chain.endpoints.complaints), timeout_s=20)
         assert "contradict each other" in chain.endpoints.complaints[0]
         assert all(url in chain.endpoints.complaints[0] for url in found.urls)
         with pytest.raises(HeadMismatch, match="contradict each other"):
             await follow(chain, projection)
         projection.close()
         censor.head = ""
-        await until(lambda: not chain.endpoints.complaints)
+        await until(lambda: not chain.endpoints.complaints, timeout_s=20)
         async with projecting(chain) as projection:
             await equals_a_replay(projection, deployed)
         await chain.close()
@@ -277,7 +272,7 @@ async def test_one_that_lags_is_left_and_comes_back(deployed: Any) -> None:
             await equals_a_replay(projection, deployed)
             assert "lags" in chain.endpoints.complaints[0]
             lagging[0] = False
-            await until(lambda: not chain.endpoints.complaints)
+            await until(lambda: not chain.endpoints.complaints, timeout_s=20)
         await chain.close()
 
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.liar import liar
+from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.contract import Contract
 from veil.chain.endpoints import rpc

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.clients import PROFILES, Endpoint, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
+from tests.waiting import ENOUGH_S, until
 from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.types import Generation
@@ -44,9 +44,7 @@ async def interrupted(endpoint: Endpoint, deployed: Any, kept: Path, after: int)
     """A reader that ends after so many calls for logs, in the middle of its first sync."""
     chain = await deployed.client(rpc_url=endpoint.url, unproven=kept)
     reading = asyncio.create_task(read(chain, 10**6))
-    async with asyncio.timeout(ENOUGH_S):
-        while endpoint.calls["eth_getLogs"] < after:
-            await asyncio.sleep(0.001)
+    await until(lambda: endpoint.calls["eth_getLogs"] >= after, every_s=0.001)
     reading.cancel()
     await asyncio.gather(reading, return_exceptions=True)
     await chain.close()

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.ports import free_port
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.liar import Answer, liar
+from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import LATEST_TRIES_MAX, Rpc

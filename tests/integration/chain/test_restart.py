@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import until
 from veil.chain import devchain
 from veil.chain.devchain import PORTS, DevChain
 from veil.chain.endpoints.rpc import Rpc
@@ -35,9 +35,7 @@ async def killed(directory: Path) -> Path:
     state = directory / "anvil.json"
     try:
         await chain.fund(ACCOUNT, 7)  # type: ignore[arg-type]
-        async with asyncio.timeout(ENOUGH_S):
-            while ACCOUNT not in _text(state.with_name("anvil.json.copy")):
-                await asyncio.sleep(0.05)
+        await until(lambda: ACCOUNT in _text(state.with_name("anvil.json.copy")), every_s=0.05)
         os.kill(chain.pid, signal.SIGKILL)
         while chain.running():
             await asyncio.sleep(0.01)
@@ -90,9 +88,7 @@ async def test_whoever_copies_the_state_ends_with_the_chain(tmp_path: Path) -> N
     await chain.start()
     assert len(_session(chain.pid)) > 1
     await chain.stop()
-    async with asyncio.timeout(ENOUGH_S):
-        while _session(chain.pid):
-            await asyncio.sleep(0.01)
+    await until(lambda: not _session(chain.pid), every_s=0.01)
 
 
 def _session(leader: int) -> list[int]:

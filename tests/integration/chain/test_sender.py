@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
@@ -57,10 +57,11 @@ class Pool:
         return sorted(found, key=lambda tx: int(tx["nonce"], 16))
 
     async def until_waiting(self, count: int) -> list[dict[str, Any]]:
-        async with asyncio.timeout(ENOUGH_S):
-            while len(found := await self.waiting()) < count:
-                await asyncio.sleep(0.02)
-        return found
+        async def enough() -> object:
+            transactions = await self.waiting()
+            return transactions if len(transactions) >= count else None
+
+        return await until(enough, every_s=0.02)
 
 
 @pytest.fixture

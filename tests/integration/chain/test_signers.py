@@ -13,7 +13,7 @@ from eth_account import Account
 from eth_account.messages import encode_typed_data
 
 from tests.doubles.ports import free_port
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.contract import mark_down_message, signer_of
 from veil.chain.devchain import find_anvil

@@ -15,8 +15,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.liar import liar
+from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import RpcRefused
 from veil.chain.events import ranges

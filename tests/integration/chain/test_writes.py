@@ -11,9 +11,9 @@ from aiohttp import web
 from eth_account.typed_transactions.typed_transaction import TypedTransaction
 from hexbytes import HexBytes
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.clients import PROFILES, Profile, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
+from tests.waiting import until
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
@@ -48,9 +48,11 @@ class Pool:
 
     async def waits(self, signer: LocalSigner, count: int = 1) -> None:
         """Until the pool has so many of the account's transactions."""
-        async with asyncio.timeout(ENOUGH_S):
-            while int(await self.rpc.call(str, "eth_getTransactionCount", signer.address, "pending"), 16) < count:
-                await asyncio.sleep(0.02)
+
+        async def has_them() -> object:
+            return int(await self.rpc.call(str, "eth_getTransactionCount", signer.address, "pending"), 16) >= count
+
+        await until(has_them, every_s=0.02)
 
 
 @pytest.fixture
@@ -80,9 +82,7 @@ async def test_what_waits_long_is_mined_once_and_said_to_be(pool: Pool, profile:
     signer = await pool.account()
     async with answering(profile, pool.chain.rpc_url) as endpoint:
         task = asyncio.create_task(send(endpoint.url, signer))
-        async with asyncio.timeout(ENOUGH_S):
-            while endpoint.calls["eth_sendRawTransaction"] <= 3:
-                await asyncio.sleep(0.02)
+        await until(lambda: endpoint.calls["eth_sendRawTransaction"] > 3, every_s=0.02)
         await pool.mine()
         await task
     assert await pool.nonce(signer) == 1

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.gitops.git_servers import Work
+from tests.waiting import ENOUGH_S, until
 from veil.api.server import ApiServer
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
 from veil.errors import Forbidden
@@ -74,10 +74,7 @@ class Child:
 
     async def until(self, condition: Callable[[], Any], timeout_s: float = ENOUGH_S) -> float:
         began_s = time.monotonic()
-        while not condition():
-            if time.monotonic() - began_s > timeout_s:
-                raise AssertionError(f"not within {timeout_s} s; {self.instances()}\n{self.log}")
-            await asyncio.sleep(0.01)
+        await until(condition, timeout_s, every_s=0.01, state=lambda: f"{self.instances()}\n{self.log}")
         return time.monotonic() - began_s
 
 

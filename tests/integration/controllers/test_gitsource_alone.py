@@ -11,8 +11,8 @@ import aiohttp
 from aiohttp import web
 
 from tests.doubles.api import FakeNode
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.gitops.git_servers import Work
+from tests.waiting import ENOUGH_S
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kinds import GITSOURCES
 from veil.client.kubeconfig import KubeConfig, write

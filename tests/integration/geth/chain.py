@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from tests.waiting import until
 from veil.chain.devchain import WEI_PER_ETHER, free_port
 from veil.chain.endpoints.rpc import Rpc
 
@@ -78,11 +79,14 @@ class Geth:
 
     async def until_it_answers(self) -> None:
         """Returns once it has mined: it answers earlier, but then has no receipts, and loses blocks if it is stopped."""
-        async with asyncio.timeout(PATIENCE_S):
-            while _MINED not in (said := self._log.read_text()):
-                assert self._process is not None
-                assert self._process.poll() is None, f"geth has ended: {said[-2000:]}"
-                await asyncio.sleep(POLL_S)
+
+        def has_mined() -> bool:
+            log = self._log.read_text()
+            assert self._process is not None
+            assert self._process.poll() is None, f"geth has ended: {log[-2000:]}"
+            return _MINED in log
+
+        await until(has_mined, PATIENCE_S, every_s=POLL_S)
 
     def stop(self) -> None:
         """It is gone when this returns, its state written."""
@@ -106,9 +110,10 @@ class Geth:
         return int(await self.ask("eth_blockNumber"), 16)
 
     async def until_block(self, number: int) -> None:
-        async with asyncio.timeout(PATIENCE_S):
-            while await self.newest() < number:
-                await asyncio.sleep(POLL_S)
+        async def has_it() -> object:
+            return await self.newest() >= number
+
+        await until(has_it, PATIENCE_S, every_s=POLL_S)
 
     async def fund(self, address: str, ether: int = 1000) -> None:
         (rich,) = await self.ask("eth_accounts")

@@ -9,13 +9,13 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 from tests.guardian.removal import remove
 from tests.guardian.runs import Run
 from tests.integration.guardian.everything import READY
+from tests.waiting import blocking_until
 from veil.chain.devchain import COPY_PERIOD_S
 from veil.runtime.machine.detached import identify
 from veil.runtime.machine.leftovers import cgroup_roots
@@ -133,10 +133,7 @@ def _compare(machine: Machine, before: State, where: str) -> None:
 
 
 def _until(condition: Callable[[], object], what: str, why: Callable[[], object] = lambda: "") -> None:
-    deadline_s = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < deadline_s, f"not within {PATIENCE_S:.0f} s: {what}\n{why()}"
-        time.sleep(0.2)
+    blocking_until(condition, PATIENCE_S, what=what, every_s=0.2, state=why)
     print(what, flush=True)
 
 

@@ -4,13 +4,14 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
 
+from tests import waiting
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from tests.doubles.waiting import ENOUGH_S
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.ports import PeerState
@@ -19,11 +20,7 @@ from veil.types import ClusterId, Digest, PeerId
 CLUSTER = ClusterId(b"c" * 32)
 
 
-async def until(condition: Callable[[], bool], timeout_s: float = ENOUGH_S) -> None:
-    """Returns when ``condition`` holds; fails the test if that takes too long."""
-    async with asyncio.timeout(timeout_s):
-        while not condition():
-            await asyncio.sleep(0.02)
+until = partial(waiting.until, every_s=0.02)
 
 
 def state_of(mesh: FakeMesh | LibP2PMesh, peer: PeerId) -> PeerState:

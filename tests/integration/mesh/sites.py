@@ -7,6 +7,7 @@ from pathlib import Path
 
 import trio
 
+from tests import waiting
 from tests.integration.mesh.unpaused import UnpausedClock
 from veil.config import MeshLimits
 from veil.identity import Identity
@@ -83,9 +84,7 @@ async def connected_sites(directory: Path, count: int, limits: MeshLimits | None
 
 
 async def until(condition: Callable[[], bool], timeout_s: float = 30.0) -> None:
-    with trio.fail_after(timeout_s):
-        while not condition():
-            await trio.sleep(0.01)
+    await waiting.until(condition, timeout_s, every_s=0.01)
 
 
 def play(scenario: Callable[[], Awaitable[None]], timeout_s: float = 100.0, *, pauses_count: bool = False) -> None:

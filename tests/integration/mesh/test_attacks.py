@@ -14,8 +14,8 @@ from libp2p.peer.id import ID
 from libp2p.security.insecure.transport import PLAINTEXT_PROTOCOL_ID, InsecureTransport
 from multiaddr.multiaddr import Multiaddr
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.mesh import sites
+from tests.waiting import ENOUGH_S
 from veil.errors import DeadlineExceeded, MeshUnavailable, Untrusted
 from veil.identity import Identity, peer_id_text
 from veil.mesh.capture import read_capture

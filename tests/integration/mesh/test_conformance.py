@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
 from veil.identity import Identity
 from veil.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
@@ -99,9 +99,7 @@ async def test_calls_that_are_cancelled_hold_up_no_others(trio_of):
     b.serve("never/1", never)
     b.serve("echo/1", echo)
     calls = [asyncio.create_task(a.request(b.peer_id, "never/1", b"", deadline_s=60)) for _ in range(16)]
-    async with asyncio.timeout(10):
-        while len(begun) < len(calls):
-            await asyncio.sleep(0.02)
+    await until(lambda: len(begun) >= len(calls), 10, every_s=0.02)
     for call in calls:
         call.cancel()
     await asyncio.gather(*calls, return_exceptions=True)
@@ -128,9 +126,7 @@ async def test_metadata_reaches_the_others(trio_of):
     def seen(mesh) -> bytes:
         return next(member.metadata for member in mesh.members() if member.peer == a.peer_id)
 
-    async with asyncio.timeout(10):
-        while not (seen(b) == seen(c) == b"head 7"):
-            await asyncio.sleep(0.02)
+    await until(lambda: seen(b) == seen(c) == b"head 7", 10, every_s=0.02)
     with pytest.raises(LimitExceeded):
         a.set_metadata(bytes(METADATA_MAX_BYTES + 1))
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh

@@ -7,8 +7,8 @@ import pytest
 import trio
 from libp2p.stream_muxer.yamux.yamux import Yamux
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.mesh.unpaused import UnpausedClock
+from tests.waiting import ENOUGH_S, until
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.meshd.host import GatedNoise, Host, _id_of
@@ -48,9 +48,7 @@ class Pair:
         await self.client.dial(self.server_id, self.server.addresses()[0])
 
     async def until(self, condition: Callable[[], bool]) -> None:
-        with trio.fail_after(ENOUGH_S):
-            while not condition():
-                await trio.sleep(0.01)
+        await until(condition, every_s=0.01)
 
 
 def play(scenario: Callable[[Pair], Awaitable[None]]) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from bench.mesh.nat_wires import Place, lacks, nat_wires
 from bench.mesh.wires import Wire
+from tests.waiting import until
 from veil.errors import Unavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
@@ -84,13 +85,9 @@ async def exchange(mesh: LibP2PMesh, other: LibP2PMesh) -> None:
 
 async def test_members_that_few_can_dial_take_part_in_everything(tmp_path):
     async with members(tmp_path) as (meshes, move):
-        async with asyncio.timeout(MEET_S):
-            while any(alive(mesh) < len(meshes) for mesh in meshes.values()):
-                await asyncio.sleep(0.1)
+        await until(lambda: not any(alive(mesh) < len(meshes) for mesh in meshes.values()), MEET_S, every_s=0.1)
         await asyncio.gather(*(exchange(mesh, other) for mesh, other in permutations(meshes.values(), 2)))
-        async with asyncio.timeout(MEET_S):
-            while not all(mesh.reach().trials for mesh in meshes.values()):
-                await asyncio.sleep(0.1)
+        await until(lambda: all(mesh.reach().trials for mesh in meshes.values()), MEET_S, every_s=0.1)
         reached = {place: {trial.reached for trial in mesh.reach().trials} for place, mesh in meshes.items()}
         assert reached == {
             "ipv6": {meshes["ipv6"].published},

@@ -1,18 +1,20 @@
 """Dealers' commands exchange posts through their nodes over a real mesh, also with peers that ask or send too much."""
 
 import asyncio
+import math
 import os
 import shutil
 import tempfile
 from collections.abc import AsyncIterator, Callable
-from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
 
 from tests.doubles.clocks import HandClock
+from tests.waiting import until
 from veil.ceremony.post.client import NodePost
 from veil.ceremony.post.leftovers import STATE
 from veil.ceremony.post.local_socket import SOCKET
@@ -76,11 +78,8 @@ async def meshes(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[list
 
 async def until_it_answers(one: LibP2PMesh, other: LibP2PMesh) -> None:
     other.serve("echo/1", lambda _, payload: asyncio.sleep(0, payload))
-    while True:
-        with suppress(Unavailable):
-            await one.request(other.peer_id, "echo/1", b"", deadline_s=PATIENCE_S)
-            return
-        await asyncio.sleep(0.1)
+    ask = partial(one.request, other.peer_id, "echo/1", b"there", deadline_s=PATIENCE_S)
+    await until(ask, math.inf, every_s=0.1, despite=(Unavailable,))  # the caller has the deadline
 
 
 @pytest_asyncio.fixture(loop_scope="module")

@@ -15,6 +15,7 @@ import psutil
 import pytest
 
 from tests.integration.runtime.waiting import PATIENCE_S
+from tests.waiting import until
 from veil.agent.machine.capacity import SYSTEM_RESERVE
 from veil.agent.machine.own_use import OwnUse
 from veil.cli.diagnosis import container_checks
@@ -229,9 +230,7 @@ async def test_environment_workdir_and_arguments(runtime: ContainerdRuntime, spe
             workdir="/tmp",
         ),
     )
-    async with asyncio.timeout(PATIENCE_S):
-        while not spec.stdout.read_text():
-            await asyncio.sleep(0.02)
+    await until(lambda: spec.stdout.read_text(), PATIENCE_S, every_s=0.02)
     assert spec.stdout.read_text() == "hello /bin /tmp\n"
 
 
@@ -346,9 +345,7 @@ async def test_an_image_is_stopped_by_its_own_signal(
     await runtime.import_image("veil.dev/user:1", with_config(archive, tmp_path / "user.tar", StopSignal="SIGUSR1"))
     command = ("sh", "-c", "trap 'exit 7' USR1; echo ready; while :; do sleep 0.1; done")
     await started(runtime, replace(spec, image="veil.dev/user:1", command=command))
-    async with asyncio.timeout(PATIENCE_S):
-        while not spec.stdout.read_text():
-            await asyncio.sleep(0.02)
+    await until(lambda: spec.stdout.read_text(), PATIENCE_S, every_s=0.02)
     assert (await runtime.stop("jail", grace_s=30)).exit_code == 7
 
 

@@ -9,6 +9,7 @@ import pytest
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.waiting import PATIENCE_S
+from tests.waiting import until
 from veil.errors import ImageUnavailable
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -78,14 +79,10 @@ async def test_the_daemon_is_killed_and_comes_back(
             seen.append(event)
 
     hearing = asyncio.create_task(hear())
-    async with asyncio.timeout(PATIENCE_S):
-        while not seen:
-            await asyncio.sleep(0.02)
+    await until(lambda: seen, PATIENCE_S, every_s=0.02)
     await asyncio.to_thread(dockerd.kill)
     await asyncio.to_thread(dockerd.start)
-    async with asyncio.timeout(PATIENCE_S):
-        while [event.kind for event in seen].count(EventKind.RESYNC) < 2:
-            await asyncio.sleep(0.05)
+    await until(lambda: [event.kind for event in seen].count(EventKind.RESYNC) >= 2, PATIENCE_S, every_s=0.05)
     assert {view.id for view in await runtime.list()} == {"kept"}
     await runtime.start("kept")
     assert (await runtime.stop("kept", grace_s=0)).state is ContainerState.EXITED

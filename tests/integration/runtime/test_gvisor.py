@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.runtime.waiting import PATIENCE_S
+from tests.waiting import until
 from veil.errors import Conflict, ContainerFailed
 from veil.runtime.classes import GVISOR_OVERHEAD_BYTES
 from veil.runtime.containerd import ContainerdRuntime
@@ -97,14 +98,13 @@ async def test_who_takes_more_memory_than_allowed_is_ended(runtime: ContainerdRu
 
 async def until_answered(runtime: ContainerdRuntime) -> None:
     """As a probe is: through a socket in the container's network."""
-    loop = asyncio.get_running_loop()
-    async with asyncio.timeout(PATIENCE_S):
-        while True:
-            with await runtime.open_socket("inside") as made:
-                try:
-                    return await loop.sock_connect(made, ("127.0.0.1", 80))
-                except ConnectionRefusedError:
-                    await asyncio.sleep(0.05)
+
+    async def connects() -> object:
+        with await runtime.open_socket("inside") as made:
+            await asyncio.get_running_loop().sock_connect(made, ("127.0.0.1", 80))
+        return True
+
+    await until(connects, PATIENCE_S, every_s=0.05, despite=(ConnectionRefusedError,))
 
 
 def memory_limit(cgroup: str) -> int:

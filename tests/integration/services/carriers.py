@@ -14,8 +14,8 @@ import dns.message
 import dns.query
 
 from bench.mesh.wires import Wire
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import at
+from tests.waiting import ENOUGH_S
 from veil.agent.network.firewall import Attached
 from veil.agent.network.networks import networks_in
 from veil.agent.network.own_block import OwnBlock

@@ -1,6 +1,5 @@
 """A machine serves one workload to the outside, through a real haproxy."""
 
-import asyncio
 import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -15,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from msgspec import structs
 
 from tests.doubles.ports import free_port
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import until
 from veil.identity import Identity
 from veil.services import proxy
 from veil.services.carrier.connections import Connections
@@ -100,7 +99,5 @@ async def a_machine(directory: Path) -> AsyncIterator[Machine]:
     await web.TCPSite(runner, "127.0.0.1", made.port).start()
     yield made
     made.sites.stop()
-    async with asyncio.timeout(ENOUGH_S):
-        while made.outgoing.count:
-            await asyncio.sleep(0.01)
+    await until(lambda: not made.outgoing.count, every_s=0.01)
     await runner.cleanup()

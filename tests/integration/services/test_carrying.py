@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from bench.mesh.wires import Wire
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import REFUSED, SILENT, Company, company, reach
 from tests.integration.services.carriers import ASKED, DOOR, ECHO, PLUGINS, PORT, SECRET, Node, Sniffer, ask, echo, receive_all
+from tests.waiting import ENOUGH_S
 from veil.services.carrier.resolver import bound
 from veil.types import PeerId
 from veil.wire.network_policies import NamespacePolicies, PolicyRule, ReadPolicy, RuledWorkload

@@ -5,7 +5,6 @@ import os
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -14,6 +13,7 @@ import pytest
 
 from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import Machine, a_certificate
+from tests.waiting import blocking_until
 from veil.errors import Refused
 from veil.node.sites.certified import names_in
 from veil.node.sites.issuing import Order, issue
@@ -28,14 +28,9 @@ pytestmark = [
 
 
 def until_open(port: int) -> None:
-    ends_s = time.monotonic() + 60
-    while True:
-        try:
-            socket.create_connection(("localhost", port), 5).close()
-            return
-        except ConnectionRefusedError:
-            assert time.monotonic() < ends_s, "the server does not begin"
-            time.sleep(0.05)
+    blocking_until(
+        lambda: socket.create_connection(("localhost", port), 5), every_s=0.05, despite=(ConnectionRefusedError,)
+    ).close()
 
 
 @pytest.fixture

@@ -14,9 +14,9 @@ import dns.rcode
 import pytest
 
 from bench.mesh.wires import Wire
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import ROUTER, Company, at, company
 from tests.integration.services.resolver import SITE, WIKI, Resolver
+from tests.waiting import ENOUGH_S, until
 from veil.agent.network.firewall import Attached
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network
@@ -143,13 +143,11 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
 
 
 async def until_answered(end: Wire) -> None:
-    async with asyncio.timeout(ENOUGH_S):
-        while True:
-            try:
-                assert await asyncio.to_thread(ask, end, "web", timeout_s=0.2)
-                return
-            except (OSError, dns.exception.DNSException):
-                await asyncio.sleep(0.05)
+    async def answers() -> object:
+        assert await asyncio.to_thread(ask, end, "web", timeout_s=0.2)
+        return True
+
+    await until(answers, every_s=0.05, despite=(OSError, dns.exception.DNSException))
 
 
 async def test_the_process_has_its_limits_and_gets_back_what_it_loses(node: Node, tmp_path: Path) -> None:

@@ -1,6 +1,5 @@
 """Connections between Pods on two nodes, by address: real links, rules, processes and TLS."""
 
-import asyncio
 import select
 import shutil
 import socket
@@ -11,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from bench.mesh.wires import Wire
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import REFUSED, Company, company, reach
 from tests.integration.services.carriers import DOOR, PORT, Node
+from tests.waiting import ENOUGH_S, until
 from veil.wire.network_policies import NamespacePolicies, ReadPolicy, RuledWorkload
 
 pytestmark = [
@@ -39,9 +38,7 @@ async def nodes(lan: Company, tmp_path: Path) -> AsyncIterator[list[Node]]:
     for node in made:
         node.learn(made, ready=False, is_open=True)
         node.start()
-    async with asyncio.timeout(ENOUGH_S):
-        while any(reach(lan.lan, node.wire.address, DOOR, timeout_s=0.2) == REFUSED for node in made):
-            await asyncio.sleep(0.05)
+    await until(lambda: not any(reach(lan.lan, node.wire.address, DOOR, timeout_s=0.2) == REFUSED for node in made), every_s=0.05)
     yield made
     for node in made:
         await node.close()

@@ -17,8 +17,8 @@ import pytest
 from msgspec import structs
 
 from bench.mesh.wires import wires
-from tests.doubles.waiting import ENOUGH_S
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
+from tests.waiting import ENOUGH_S
 from veil.errors import ContainerFailed
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy

@@ -14,9 +14,9 @@ import pytest
 
 from bench.mesh.wires import Wire
 from tests.doubles.holders import ShownHolders
-from tests.doubles.waiting import ENOUGH_S, until
 from tests.integration.agent.company import INTERNET, REFUSED, Company, at, company, reach, run
 from tests.integration.services.carriers import CLUSTER, DOOR, HOME, Node
+from tests.waiting import ENOUGH_S, until
 from veil.agent.plan.network_spec import Network
 from veil.errors import Forbidden, MeshUnavailable, NotFound
 from veil.identity import Identity, peer_id_text

@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 from yarl import URL
 
-from tests.doubles.waiting import ENOUGH_S, calls
+from tests.doubles.calls import calls
 from tests.oidc.office import WAY_BACK, Office
 from tests.oidc.provider import ADA, RunningProvider, agree
+from tests.waiting import ENOUGH_S
 from veil.client import sign_in
 from veil.client.kinds import WORKLOADS
 from veil.config import OidcSettings

@@ -21,6 +21,8 @@ import pytest
 from bench.kubernetes.image import build_veil, load_veil
 from tests.guardian.runs import begin
 from tests.kubernetes.stories.grounds import KEPT, Grounds, grounds
+from tests.readiness import until_ready
+from tests.storms.cluster import READY_TIMEOUT_S
 
 STORIES = Path(__file__).parent
 PACKAGE = "tests.kubernetes.stories"
@@ -61,7 +63,7 @@ def _replace_code(kept: Grounds) -> None:
             node.send(signal.SIGTERM)
             asyncio.run(node.wait_gone())
         machine.start_node()
-        asyncio.run(machine.until_up())
+        asyncio.run(until_ready(machine.node_directory, READY_TIMEOUT_S))
     if kept.peer:
         importlib.import_module(f"{PACKAGE}.member").ClusterOperator(kept).change(image=kept.image)
 

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from tests.waiting import blocking_until
 from veil.errors import Unavailable
 
 T = TypeVar("T")
@@ -14,16 +15,10 @@ POLL_S = 1.0
 
 def until(what: str, look: Callable[[], T | None], *, deadline_s: float = DEADLINE_S) -> T:
     """Returns the first true value of ``look``, and prints how long that took."""
-    began_s, last = time.monotonic(), ""
-    while time.monotonic() - began_s < deadline_s:
-        try:
-            if found := look():
-                print(f"{time.strftime('%T')} after {time.monotonic() - began_s:3.0f} s: {what}", flush=True)
-                return found
-        except Unavailable as error:
-            last = f": {error}"
-        time.sleep(POLL_S)
-    raise AssertionError(f"waited {deadline_s:.0f} s until {what}{last}")
+    began_s = time.monotonic()
+    value: T = blocking_until(look, deadline_s, what=what, every_s=POLL_S, despite=(Unavailable,))
+    print(f"{time.strftime('%T')} after {time.monotonic() - began_s:3.0f} s: {what}", flush=True)
+    return value
 
 
 def throughout(what: str, look: Callable[[], object], span_s: float) -> None:

@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from tests.doubles.clocks import LoopClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
+from tests.waiting import until
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.grace import Grace
@@ -268,8 +269,5 @@ class Host:
         """Wait in virtual time; gives back how long it took."""
         loop = asyncio.get_running_loop()
         began_s = loop.time()
-        while not condition():
-            if loop.time() - began_s > timeout_s:
-                raise AssertionError(f"not within {timeout_s} s of virtual time; {self.agent.statuses()}")
-            await asyncio.sleep(max(0.01, timeout_s / 1000))
+        await until(condition, timeout_s, every_s=max(0.01, timeout_s / 1000), state=self.agent.statuses)
         return loop.time() - began_s

@@ -13,8 +13,9 @@ from aiohttp import web
 from cryptography import x509
 
 from tests.doubles.api import FakeNode, a_node, an_instance
+from tests.doubles.calls import calls
 from tests.doubles.clocks import HandClock
-from tests.doubles.waiting import ENOUGH_S, calls, until
+from tests.waiting import ENOUGH_S, until
 from veil.access.authorizer import Authorizer
 from veil.api.access import reviews
 from veil.api.access.authentication import ensure_token

@@ -7,7 +7,8 @@ import msgspec
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
-from tests.doubles.waiting import calls, until
+from tests.doubles.calls import calls
+from tests.waiting import until
 from veil.client.kinds import CORE_NAMESPACES, INSTANCES, NAMESPACES, NODES, PODS, WORKLOADS
 from veil.client.requests import JSON_PATCH, Call
 from veil.errors import (

@@ -10,7 +10,8 @@ import msgspec
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
-from tests.doubles.waiting import ENOUGH_S, calls, until
+from tests.doubles.calls import calls
+from tests.waiting import ENOUGH_S, until
 from veil.api import watches
 from veil.api.kinds import INSTANCE
 from veil.api.watches import Watch

@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.doubles.waiting import until
 from tests.unit.cli.invocation import CommandWatches, Ran, Veil
+from tests.waiting import until
 from veil.errors import RefNotFound
 from veil.gitops.owner import OWNER, mark
 

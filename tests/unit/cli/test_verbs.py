@@ -10,8 +10,9 @@ import pytest
 import yaml
 
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
-from tests.doubles.waiting import calls, until
+from tests.doubles.calls import calls
 from tests.unit.cli.invocation import CommandWatches, Veil
+from tests.waiting import until
 from veil.cli.nodes import cordon
 from veil.client.blocking import BlockingClient
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, InvalidInput, NotFound

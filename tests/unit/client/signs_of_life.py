@@ -4,7 +4,7 @@ import http.client
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.client import api, connections
 from veil.client.blocking import BlockingClient
 

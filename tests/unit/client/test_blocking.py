@@ -8,7 +8,8 @@ from typing import Any, TypeVar
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
-from tests.doubles.waiting import calls, until
+from tests.doubles.calls import calls
+from tests.waiting import until
 from veil.api import watches
 from veil.channel.remarks import remark
 from veil.client import blocking

@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.inbound import web_port
 from veil.inbound.web_port import WebPort, recognised

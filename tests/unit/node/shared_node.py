@@ -5,12 +5,14 @@ They take their time, and one slows down no other: what a namespace loses here, 
 
 import asyncio
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 from unittest.mock import Mock
 
+from tests import waiting
 from tests.doubles.runtime import FakeRuntime, FakeSession
 from tests.unit.agent.host import FakePlugins, Host, instance
 from tests.unit.node.world import World
@@ -152,10 +154,7 @@ class SharedNode(Host):
             await asyncio.sleep(0.05)
 
 
-async def comes(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(120):
-        while not condition():
-            await asyncio.sleep(0.05)
+comes = partial(waiting.until, timeout_s=120, every_s=0.05)
 
 
 def replica(namespace: str, name: str, template: dict[str, Any] | None = None, **container: Any) -> DesiredInstance:

@@ -11,7 +11,7 @@ from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.chain.events.projector import follow
 from veil.homes.acting import ActingHome
 from veil.identity import Identity

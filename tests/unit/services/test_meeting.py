@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S, until
+from tests.waiting import ENOUGH_S, until
 from veil.errors import Forbidden, SignatureInvalid, Untrusted
 from veil.identity import Identity, seal
 from veil.services import meeting, sockets
@@ -119,9 +119,7 @@ async def test_two_that_cannot_be_dialled_meet_at_a_third_which_reads_nothing() 
         words = b"nobody in between reads this" * 100
         assert await asyncio.gather(*(seeker.says(waiter, words) for _ in range(6))) == [words] * 6
         assert (waiter.replicas.served, third.replicas.served) == (6, 0)
-        async with asyncio.timeout(ENOUGH_S):
-            while third.meetings.count:
-                await asyncio.sleep(0.01)
+        await until(lambda: not third.meetings.count, every_s=0.01)
 
 
 async def test_a_third_cannot_take_the_place_of_who_is_sought() -> None:
@@ -156,9 +154,7 @@ async def test_a_member_has_so_much_of_a_third(monkeypatch: pytest.MonkeyPatch) 
             await seeker.says(waiter, b"x")
         for shared in first:
             shared.abort()
-        async with asyncio.timeout(ENOUGH_S):
-            while third.meetings.count:
-                await asyncio.sleep(0.01)
+        await until(lambda: not third.meetings.count, every_s=0.01)
         assert await seeker.says(waiter, b"x") == b"x"
 
 

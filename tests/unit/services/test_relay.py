@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.identity import Identity
 from veil.services.encryption import client_context, server_context
 from veil.services.relay import (
@@ -126,9 +126,7 @@ async def test_many_slow_readers_make_all_read_less_at_a_time(monkeypatch: pytes
     async with connected() as (client, program), connected() as (far, server):
         work = asyncio.create_task(join(program, far))
         sending = asyncio.create_task(send(client, bytes(SIZE)))
-        async with asyncio.timeout(ENOUGH_S):
-            while not _ROOM.full:
-                await asyncio.sleep(0.01)
+        await until(lambda: _ROOM.full, every_s=0.01)
         assert len(_ROOM.given()) == RECORD_BYTES
         await asyncio.gather(sending, send(server, b""), server.reader.read(-1))
         assert await work is RelayOutcome.ENDED

@@ -12,8 +12,8 @@ from aiohttp import web
 from yarl import URL
 
 from tests.doubles.clocks import HandClock
-from tests.doubles.waiting import ENOUGH_S
 from tests.unit.signin.providers import SECRET, Dex, Entra, Form, Google, HeaderOnly, Okta, Standard, refusal
+from tests.waiting import ENOUGH_S
 from veil.access.users import Unauthenticated
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.sign_in import PENDING, SignInProof, SignInResult

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S
 from tests.seeds import SEED
+from tests.waiting import ENOUGH_S
 from veil.errors import NotFound
 from veil.store.objects import RV_BLOCK, UNHURRIED_S, WATCH_WINDOW_EVENTS, Gone, ObjectStore, WatchEvent
 

@@ -8,7 +8,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from tests.doubles.waiting import until
+from tests.waiting import until
 from veil.uplink import frames, multiplexer
 from veil.uplink.frames import DATA, END, OPEN, TCP, UDP, FlowTarget, UplinkBroken, frame
 from veil.uplink.multiplexer import WINDOW_FIRST_BYTES, WINDOW_MAX_BYTES, FlowBudget, Multiplexer

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
 from tests.doubles.chain.registry import FakeChain
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, Registry, RegistryHead, Rollback
 from veil.chain.records import StakeTerms

@@ -8,7 +8,7 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload, an_instance
 from tests.doubles.roles import Asker, NamesAsTokens, a_binding, a_role, a_rule, asking, path_of
-from tests.doubles.waiting import until
+from tests.waiting import until
 from veil.access.built_in import BUILT_IN
 from veil.access.roles import ROLE_ACTIONS_MAX
 from veil.access.rules import ApiAction

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, NotFound

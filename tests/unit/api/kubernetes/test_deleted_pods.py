@@ -8,7 +8,7 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_node, an_instance
 from tests.doubles.runtime import FakeSession
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.client.api import ApiClient
 from veil.client.kinds import INSTANCES, PODS
 from veil.client.requests import Call, subresource

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.doubles.api import FakeLogs, FakeNode, an_instance
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.api.kubernetes.metadata import changed_notes
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.api.streams.attach import attach

@@ -7,7 +7,7 @@ import aiohttp
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from tests.doubles.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S
 from veil.api.streams import websockets
 from veil.client.kinds import PODS
 

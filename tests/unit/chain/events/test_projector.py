@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
-from tests.doubles.waiting import ENOUGH_S
 from tests.seeds import SEED
 from tests.unit.chain.events.projected import WORKLOAD, History, caught_up, content, envelope, following, replayed
+from tests.waiting import ENOUGH_S
 from veil.chain.events.projector import BATCH_MAX, follow
 from veil.chain.ports import BlockEvents, Finality, RegistryHead
 from veil.errors import DeadlineExceeded, HeadMismatch, StorageUnavailable

@@ -14,9 +14,9 @@ import pytest
 import yaml
 
 from tests.doubles.api import FakeNode, a_workload
-from tests.doubles.waiting import ENOUGH_S, until
 from tests.unit.cli.invocation import Veil
 from tests.unit.client.signs_of_life import wait_long_for_signs_of_life
+from tests.waiting import ENOUGH_S, until
 from veil.cli.objects import batches
 from veil.cli.objects.batches import AT_ONCE, IN_VAIN_MAX
 from veil.client.blocking import BlockingClient

@@ -8,8 +8,8 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
-from tests.doubles.waiting import until
 from tests.unit.cli.invocation import CommandWatches, Veil
+from tests.waiting import until
 
 
 @pytest.fixture

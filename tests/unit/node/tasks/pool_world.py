@@ -7,6 +7,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+from tests import waiting
 from tests.doubles.api import FakeWriter
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import ShownHolders, any_bound
@@ -236,9 +237,4 @@ def target(kind: Kind, name: str = "") -> RequestTarget:
     return RequestTarget(kind=kind, namespace="default", name=name)
 
 
-async def eventually(is_so: Callable[[], object]) -> None:
-    for step in range(100):
-        if is_so():
-            return
-        await asyncio.sleep(0.05 * step)
-    raise AssertionError("it has not come true")
+eventually = partial(waiting.until, timeout_s=243, every_s=0.05)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeExecs
+from tests.doubles.calls import calls
 from tests.doubles.clocks import LoopClock
-from tests.doubles.waiting import calls
 from tests.unit.node.tasks.pool_world import HOME, USER, PoolWorld, eventually, pod_spec, target
 from veil.api import verbs
 from veil.api.kinds import BARE_POD, CONFIGMAP, JOB, POD, TASKPOOL

@@ -12,6 +12,7 @@ from tests.doubles.chain.registry import FakeChain
 from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.placement.simulator.doubles import GIB, Reports, SimpleCapacity, Workload, identity_of, key_epoch_of, parts_of
+from tests.waiting import until
 from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
@@ -271,9 +272,7 @@ class Cluster:
         return next(member for member in self.members if member.service and member.service.coordinates(workload.id))
 
     async def until(self, condition, seconds=60.0):
-        async with asyncio.timeout(seconds):
-            while not condition():
-                await asyncio.sleep(0.02)
+        await until(condition, seconds, every_s=0.02)
 
     async def all_bound(self, workload, seconds=60.0):
         await self.until(lambda: all(len(self.holders(key)) == 1 for key in self.keys(workload)), seconds)

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
+from tests.waiting import until
 from veil.identity import Identity
 from veil.services import sockets
 from veil.services.carrier.connections import NO_ANSWER, YES, Connections
@@ -87,9 +88,7 @@ async def test_a_silent_machine_costs_one_wait(far: Far, monkeypatch: pytest.Mon
     monkeypatch.setattr(ANSWER_S, PATIENCE_S)
     assert connections.is_away(far.peer)
     far.silent = False
-    async with asyncio.timeout(PATIENCE_S):
-        while connections.is_away(far.peer) or far.begun < 4:
-            await asyncio.sleep(0.01)
+    await until(lambda: not connections.is_away(far.peer) and far.begun >= 4, PATIENCE_S, every_s=0.01)
     (await connections.open(far.peer, b"asked", b"shop")).abort()
     assert far.begun == 4, "it was found by a connection that waits for the next program"
 

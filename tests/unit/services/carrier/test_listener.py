@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from tests.doubles.waiting import ENOUGH_S, until
+from tests.waiting import ENOUGH_S, until
 from veil.identity import Identity
 from veil.mesh.admission import Rate
 from veil.services.carrier.connections import YES, Connections
