@@ -24,23 +24,31 @@ setup: .setup/debian .setup/venv .setup/npm ## install what is missing (Debian p
 demo: setup ## a 3-node cluster on this machine, a workload placed under encryption, and what happened
 	@PATH="$(CURDIR)/$(BIN):$$PATH" packaging/demo --dir "$(DEV_DIR)" --runtime "$(RUNTIME)"
 
-test: setup ## lint, types, the unit tests, and one real path through everything (about five minutes)
+test: setup ## lint, types, the unit tests, and one real path through everything
 	@$(SUITE) quick
 
-test-rest: setup ## what CI adds to that: long simulations, each part against the real thing, clusters, upgrades
+tools: setup ## install the programs that test-rest needs (root and micromamba)
+	@$(SUITE) --tools rest
+
+test-rest: setup ## what CI adds to `make test`: a sample of the simulations, each part against the real thing, a cluster, the newest upgrade
 	@$(SUITE) rest
 
-test-all: setup ## every test but the slow proofs below (about an hour; root, Go and micromamba)
-	@$(SUITE) quick rest conformance
+test-slow: setup ## what CI leaves out: the other simulations, storms, older releases, geth, Kubernetes (root, Go and micromamba)
+	@$(SUITE) slow
 
-lint: setup ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
+test-all: setup ## test, test-rest and test-slow (about an hour and a half)
+	@$(SUITE) quick rest slow
+
+lint: lint-sources ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
+	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/wire/test_durations.py
+
+lint-sources: setup ## `make lint` without its two files of unit tests
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
 	@! grep -rnE --include='*.py' '\.is_(global|private|reserved|site_local)\b' veil controllers \
 		|| { echo 'import the functions of veil.outbound.inside: it alone defines which addresses are inside'; exit 1; }
-	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/wire/test_durations.py
 
 unit: setup ## all logic in virtual time, long simulations too
 	@$(SUITE) unit long

@@ -5,18 +5,21 @@ and the collector's ResourceWarning then fails some later, innocent test.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+import gc
+from collections.abc import AsyncIterator, Generator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import hypothesis
 import pytest
 from hypothesis.internal.conjecture import providers
+from looptime._internal import plugin as looptime_plugin
 
 import veil.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
 from tests import seeds
 from tests.guardian.runs import Run, begin
 from tests.slowness import SLOWDOWN
+from veil.memory import collect_rarely
 
 if TYPE_CHECKING:
     from tests.doubles.api import FakeNode
@@ -34,6 +37,9 @@ if seeds.GIVEN is None:
     # Hypothesis also draws constants from all modules that happen to be imported, which differ with the tests that ran before.
     providers._get_local_constants = lambda: providers._local_constants
 
+# looptime searches all of pytest-asyncio at each set-up of any fixture, for overrides that no test here has.
+looptime_plugin._should_patch = lambda fixturedef, _request: fixturedef.func.__module__ == "pytest_asyncio.plugin"
+
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
@@ -46,6 +52,17 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     """Workers of xdist are started later, and belong to the run of the process that starts them."""
     if not hasattr(session.config, "workerinput"):
         session.config.stash[RUN] = begin(session.config._tmp_path_factory.getbasetemp())
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """The tests and their modules live to the end. Looking through them for garbage would take a quarter of the collection."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        collect_rarely()
+        gc.enable()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

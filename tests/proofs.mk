@@ -1,7 +1,7 @@
 ## Slow proofs
-# test-all includes test-rest.
-PROOFS ?= $(filter-out test-rest,$(filter test-%,$(TARGETS)))
-proofs: ## every test-… target in turn, also after a failure, and a table of the results (hours; PROOFS= names fewer; root)
+# test-all includes test-rest and test-slow.
+PROOFS ?= $(filter-out test-rest test-slow,$(filter test-% fire,$(TARGETS)))
+proofs: ## every test-… target and fire in turn, also after a failure, and a table of the results (hours; PROOFS= names fewer; root)
 	@tests/run-proofs $(PROOFS)
 
 FORGE := node_modules/@foundry-rs/forge-linux-amd64/bin
@@ -95,7 +95,7 @@ fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its la
 	@$(BIN)/python -m pytest -s tests/fire
 
 soak-seeds: setup ## `make test-all` with a fresh seed (SEED= replays)
-	@$(FRESH) $(SUITE) quick rest conformance
+	@$(FRESH) $(SUITE) quick rest slow
 
 soak-storms: setup ## `make storms` with four organisations for an hour (MINUTES=, SEED= replays; root)
 	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py

@@ -19,7 +19,7 @@ PYTESTS = "pytest"
 ENDED = "ended"
 """A file in the run's folder: pytest ended by itself, and its own folder is left to it, which keeps the last few."""
 
-_NAME = re.compile(r"veil-(?P<pid>\d+)\.(?P<ticks>\d+)")
+_NAME = re.compile(r"vt-(?P<pid>[0-9a-f]{6})\.(?P<ticks>[0-9a-f]{8,})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,11 +44,16 @@ class Run:
         (self.folder / ENDED).touch()
 
 
+def folder_name(process: ProcessId) -> str:
+    """Returns a short name of a fixed length: the path of a socket that fits on one machine then fits on all."""
+    return f"vt-{process.pid:06x}.{process.start_ticks:08x}"
+
+
 def begin(pytests: Path) -> Run:
     """This process is a run from now on, and has a guardian. ``pytests`` is pytest's own folder for it."""
     process = identify(os.getpid())
     assert process is not None
-    run = Run(process, Path(tempfile.gettempdir(), f"veil-{process.pid}.{process.start_ticks}"))
+    run = Run(process, Path(tempfile.gettempdir(), folder_name(process)))
     run.folder.mkdir(mode=0o700)
     (run.folder / PYTESTS).symlink_to(pytests)
     command, quiet = [sys.executable, "-m", "tests.guardian", str(run.folder)], subprocess.DEVNULL
@@ -63,4 +68,4 @@ def runs_in(directory: Path) -> Iterator[Run]:
     """Those that have a folder there, whether they live or not."""
     for path in directory.iterdir():
         if (name := _NAME.fullmatch(path.name)) is not None:
-            yield Run(ProcessId(int(name["pid"]), int(name["ticks"])), path)
+            yield Run(ProcessId(int(name["pid"], 16), int(name["ticks"], 16)), path)

@@ -1,49 +1,20 @@
-"""The parts of the suite, the tools that each needs, and the stages that have every test once: `quick`, `rest`, `conformance`."""
+"""The parts of the suite, the tools that each needs, and the stages `quick`, `rest` and `slow`.
 
-import sys
-from dataclasses import dataclass
+CI runs the first two stages, and `make proofs` all three. To take a part out of CI, move its line from REST to SLOW. To take out
+a file or a test, name it in the part's ``slow``.
+"""
+
+import os
+from dataclasses import replace
 from pathlib import Path
 
 from tests.seeds import SEED
+from tests.suite.lanes import LANES
+from tests.suite.part import Part
 
 ROOT = Path(__file__).parents[2]
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Part:
-    """Tests in a process of their own: the native libraries of one part (Concrete's threads) do not meet another's."""
-
-    name: str
-    tests: tuple[str, ...] = ()
-    """The arguments that select them."""
-    workers: tuple[str, ...] = ()
-    """Options of xdist."""
-    program: tuple[str, ...] = ()
-    """What runs instead of pytest. It gets no second try."""
-    environment: tuple[tuple[str, str], ...] = ()
-    tools: tuple["Part", ...] = ()
-    """The programs that install what these tests need beyond `make setup`."""
-
-    def command(self, notes: Path, *, after: Path | None = None) -> tuple[str, ...]:
-        """Writes ``notes``. With those of an earlier run, ``after``, it runs what has not passed there, one test at a time."""
-        if self.program:
-            return self.program
-        options = self.workers if after is None else ("--not-passed-in", str(after))
-        noting = ("-p", "no:cacheprovider", "-p", "tests.suite.plugin", "--notes", str(notes))
-        return (sys.executable, "-m", "pytest", "-q", "-rN", "-o", "console_output_style=classic", *noting, *options, *self.tests)
-
-
 _MAKE = ("make", "--no-print-directory")
-
-_DOWNLOAD_THEN_COMPILE = """
-make --no-print-directory "$0" || exit
-{ echo 19 >/proc/self/autogroup; chrt --idle --pid 0 $$; } 2>/dev/null
-exec nice -n 19 make --no-print-directory "$@"
-"""
-"""Only the compiler runs on processor time that no test wants: a download would miss its deadlines there.
-
-Linux shares time between sessions first, and each part has its own.
-"""
 
 
 def _fetched(name: str, target: str) -> Part:
@@ -51,8 +22,7 @@ def _fetched(name: str, target: str) -> Part:
 
 
 def _built(name: str, *programs: str) -> Part:
-    targets = (f".setup/{name}/modules", *(f".setup/{name}/bin/{one}" for one in programs))
-    return Part(name=f"build-{name}", program=("sh", "-c", _DOWNLOAD_THEN_COMPILE, *targets))
+    return Part(name=f"build-{name}", program=(*_MAKE, *(f".setup/{name}/bin/{program}" for program in programs)))
 
 
 _APPARMOR = _fetched("apparmor", "apparmor_parser")
@@ -68,84 +38,141 @@ _RUNSC = _fetched("runsc", "runsc")
 _CONTAINERD = _built("containerd", "containerd", "containerd-shim-runc-v2")
 _GETH = _built("geth", "geth")
 _COMETBFT = _built("cometbft", "cometbft")
+_CONFORMANCE = _fetched("conformance", "conformance")
+_IMAGE = Part(name="build-image", program=(*_MAKE, "image"))
 
 
-def _several(processes: int | str, how: str = "worksteal") -> tuple[str, ...]:
-    return "-n", str(processes), "--dist", how
+def _several(processes: int, how: str = "worksteal") -> tuple[str, ...]:
+    return ("-n", str(processes), "--dist", how) if processes > 1 else ()
 
 
-def _unit(name: str, marks: str) -> Part:
-    """The order of sets follows from the seed too, or a simulation would differ from run to run."""
-    hashing = ("PYTHONHASHSEED", str(SEED % 2**32))
-    return Part(name=name, tests=("tests/unit", "-m", marks), workers=_several("logical"), environment=(hashing,))
+_SECOND_HALF = tuple(f"tests/unit/{folder}" for folder in ("placement", "fhe", "ceremony", "bench", "mesh"))
+"""These folders and `lint` together take as long as all other unit tests."""
 
 
-def _integration(folder: str, *tools: Part, workers: tuple[str, ...] = ()) -> Part:
-    return Part(name=folder, tests=(f"tests/integration/{folder}",), workers=workers, tools=tools)
+def _unit(name: str, marks: str) -> tuple[Part, Part]:
+    """Returns a half for each lane. Workers of xdist would each collect all tests, and build what the tests of a file share.
+
+    The order of sets follows from the seed too, or a simulation would differ from run to run.
+    """
+    first = Part(
+        name=f"{name}-1",
+        tests=("tests/unit", *(f"--ignore={folder}" for folder in _SECOND_HALF), "-m", marks),
+        workers=_several(len(os.sched_getaffinity(0)) // LANES),
+        environment=(("PYTHONHASHSEED", str(SEED % 2**32)),),
+        own_network=True,
+    )
+    return first, replace(first, name=f"{name}-2", tests=(*_SECOND_HALF, "-m", marks))
 
 
-_SMOKE = ("tests/e2e/test_workload.py", "tests/e2e/test_audit.py")
+_ON_THE_MACHINES_NETWORK = {"agent", "bench", "guardian", "mesh", "runtime", "services", "suite"}
+"""These tests make networks themselves, and the guardian looks in the machine's for what a killed run left."""
+
+
+def _integration(folder: str, *tools: Part, workers: tuple[str, ...] = (), slow: tuple[str, ...] = ()) -> Part:
+    path = f"tests/integration/{folder}"
+    return Part(
+        name=folder,
+        tests=(path,),
+        workers=workers,
+        tools=tools,
+        own_network=folder not in _ON_THE_MACHINES_NETWORK,
+        slow=tuple(f"{path}/{name}" for name in slow),
+    )
+
+
+_UNIT = _unit("unit", "not long")
+_SAMPLED = _unit("long", "long and sampled")
+_UNSAMPLED = _unit("slow-long", "long and not sampled")
+
+_SMOKE = ("test_hello_runs_and_goes", "test_containerd_runs_a_replica_apart_from_the_machine", "test_kubectl_lists_and_scales")
 """One real path through everything: kubectl, the chain, the mesh, a decision on ciphertexts, containerd."""
 
 QUICK = (
-    _unit("unit", "not long"),
-    Part(name="lint", program=(*_MAKE, "lint")),
-    Part(name="smoke", tests=_SMOKE),
+    Part(name="lint", program=(*_MAKE, "lint-sources")),
+    *_UNIT,
+    Part(name="smoke", tests=tuple(f"tests/e2e/test_workload.py::{name}" for name in _SMOKE), has_cluster=True),
 )
 """`make test`. It needs nothing but `make setup`."""
 
-# Parts with several workers mostly wait, for blocks or a back-off, or compute on one thread half of the time.
-INTEGRATION = (
-    _integration("fhe", workers=_several(2, "loadfile")),
-    _integration("chain", workers=_several(3)),
-    _integration("cli", workers=_several(3)),
-    _integration("runtime", _RUNSC, _APPARMOR),
-    _integration("agent", workers=_several(3)),
-    _integration("mesh", workers=_several(2)),
-    _integration("services", workers=_several(3)),
-    _integration("gitops", _KUSTOMIZE, workers=_several(3)),
-    _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
-    _integration("api", _CLIENTS),
-    _integration("signin", _CLIENTS, _OIDC),
-    _integration("signatures", _COSIGN),
-    _integration("bench", workers=_several(2, "loadfile")),
-    *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "suite")),
+_SLOW_CHAIN = (
+    "test_contracts.py::test_forge_finds_nothing_in_a_short_run_of_what_is_committed",
+    "test_storms.py::test_any_moves_with_reorgs_between_them",
 )
+_SLOW_FHE = ("test_joint_epoch.py", "test_malformed.py", "test_reference_plan.py", "test_sizes.py", "test_top.py")
 
-# A part has one cluster at a time: beside a third one, a node needs a minute to start.
+# Parts with several workers mostly wait, for blocks or a back-off, or compute on one thread half of the time.
 REST = (
+    *_SAMPLED,
+    _integration("runtime", _RUNSC, _APPARMOR),
+    _integration("chain", workers=_several(3), slow=_SLOW_CHAIN),
+    _integration("fhe", workers=_several(2, "loadfile"), slow=_SLOW_FHE),
+    _integration("api", _CLIENTS),
+    _integration("agent", workers=_several(3), slow=("test_kill_orders.py",)),
+    _integration("cli", workers=_several(2), slow=("test_how_to_govern_together.py",)),
+    _integration("mesh", workers=_several(2)),
+    _integration("gitops", _KUSTOMIZE, workers=_several(3), slow=("test_large.py",)),
+    _integration("signin", _CLIENTS, _OIDC),
+    _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
+    _integration("services", workers=_several(3)),
+    _integration("signatures", _COSIGN),
+    _integration("controllers"),
+    _integration("ceremony", slow=("test_joint.py",)),
+    _integration("suite"),
+    _integration("guardian"),
+    _integration("manifest"),
     Part(
         name="e2e",
-        tests=("tests/e2e", "tests/organisations/test_members.py", *(f"--ignore={file}" for file in _SMOKE)),
+        tests=("tests/e2e", "tests/organisations/test_members.py"),
         tools=(_COSIGN, _CLIENTS, _BROWSER, _OIDC),
+        has_cluster=True,
     ),
-    _unit("long", "long"),
-    Part(name="upgrade", tests=("tests/upgrade",)),
-    Part(name="storms", tests=("tests/storms",)),
-    *INTEGRATION,
-    Part(name="kubernetes", tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"), tools=(_KUBERNETES,)),
+    Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),
+)
+"""`make test-rest`. Long parts come first, so that the lanes end together."""
+
+SLOW = (
+    *_UNSAMPLED,
     _integration("geth", _GETH, workers=_several(2, "loadfile")),
-    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT)),
     Part(
         name="containerd",
         tests=("tests/integration/runtime", "-m", "short"),
         environment=(("VEIL_TEST_CONTAINERD", str(ROOT / ".setup/containerd/bin")),),
         tools=(_CONTAINERD,),
     ),
+    replace(_integration("bench"), has_cluster=True),
+    Part(name="storms", tests=("tests/storms",), has_cluster=True),
+    Part(name="older-releases", tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"), has_cluster=True),
+    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT), has_cluster=True),
+    Part(
+        name="kubernetes",
+        tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"),
+        tools=(_KUBERNETES,),
+        has_cluster=True,
+    ),
+    Part(
+        name="conformance",
+        tests=("tests/virtual_node/test_conformance.py",),
+        tools=(_KUBERNETES, _CLIENTS, _IMAGE, _CONFORMANCE),
+        has_cluster=True,
+    ),
 )
-"""`make test-rest`. Long parts come first, so that the lanes end together, and those that wait for Go come last."""
+"""`make test-slow`, together with all that parts name as ``slow``."""
 
-CONFORMANCE = Part(
-    name="conformance",
-    tests=("tests/virtual_node/test_conformance.py",),
-    tools=(_KUBERNETES, _CLIENTS, Part(name="build-image", program=(*_MAKE, "image")), _fetched("conformance", "conformance")),
-)
-"""The last stage of `make test-all`. CI leaves it out, because a fresh machine builds its tools for ten minutes."""
+_LEFT_OUT = tuple(part.slow_part() for part in (*QUICK, *REST, *SLOW) if part.slow)
+ALL = (*QUICK, *REST, *SLOW, *_LEFT_OUT)
 
 NAMED = {
     "quick": QUICK,
     "rest": REST,
-    "integration": INTEGRATION,
-    **{part.name: (part,) for part in (*QUICK, *REST, CONFORMANCE)},
+    "slow": (*SLOW, *_LEFT_OUT),
+    "unit": _UNIT,
+    "long": (*_SAMPLED, *_UNSAMPLED),
+    "integration": tuple(
+        part
+        for part in ALL
+        if part.tests and part.tests[0].startswith("tests/integration/") and not {_GETH, _CONTAINERD} & {*part.tools}
+    ),
+    **{part.name: (part,) for part in ALL},
 }
 """The parts that each name on the command line stands for."""

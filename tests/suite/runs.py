@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from tests.suite.notes import Notes
-from tests.suite.parts import Part
+from tests.suite.part import Part
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import pytest
 
 from tests.suite.notes import Test
-from tests.suite.parts import Part
+from tests.suite.part import Part
 from tests.suite.runs import Attempt, PartRun
 
 SLOWEST = 5

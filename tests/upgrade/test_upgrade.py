@@ -4,7 +4,7 @@ One cluster, one flow: the released version brings it up and fills it; the power
 back with the present code and one with the old, work together, and then the third is updated as well, and the keys are rotated.
 What runs is judged by the machine's processes, rights by who is refused.
 
-`make test-upgrade` takes every release through that flow. `make test-all` does so with the oldest and the newest.
+`make test-upgrade` takes every release through that flow. CI does so with the newest.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ from veil.wire.compatibility import release_of, version_text
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
 _ALL = list(RELEASES)
-WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else [_ALL[0], _ALL[-1]]
+WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else _ALL[-1:]
 
 
 @pytest.fixture

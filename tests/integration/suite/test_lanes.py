@@ -1,14 +1,17 @@
 """Parts with real processes that fail, race and die."""
 
 import asyncio
-import os
+import re
+import socket
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from tests.suite.isolation import own_network_prefix
 from tests.suite.lanes import LANES, LAST_LINES, Lanes
-from tests.suite.parts import Part
+from tests.suite.part import Part
 from tests.suite.progress import Progress
 from tests.suite.runs import PartRun
 from tests.suite.verdict import judge
@@ -53,6 +56,13 @@ def test_that_finds_out(): pytest.skip("no root")
 @pytest.mark.skipif(True, reason="no root")
 def test_that_knows(): pass
 """
+INSTALLS = """
+import subprocess, sys
+
+def test_that_installs():
+    command = [sys.executable, "-m", "pip", "download", "-vv", "--retries=0", "--index-url=file:///nowhere", "anything"]
+    assert "Ignoring indexes" in subprocess.run(command, capture_output=True, text=True).stdout
+"""
 WAITS = """
 import time, pathlib
 
@@ -87,6 +97,7 @@ async def test_each_part_runs_whatever_becomes_of_the_others(tmp_path: Path, cap
     failed, repeated = told(runs)
     assert failed == {("dies", "ended by SIGKILL", "test_that_dies"), ("new", "test_on_a_cluster", "OSError: no cluster")}
     assert repeated == {("race", "test_that_loses_a_race_once", "AssertionError: too late assert not True")}
+    assert not judge([run for run in runs if run.part.name == "race"]).good, "a pass at the second try stays red"
     second = next(run for run in runs if run.part.name == "dies").attempts[1].notes
     assert [name.rpartition("::")[2] for name in second.tests] == ["test_that_dies"]
     assert "AssertionError: too late" in capfd.readouterr().out, "the output of a first failure can be read"
@@ -118,12 +129,49 @@ def shell(folder: Path, name: str, text: str, *tools: Part) -> Part:
     return Part(name=name, program=("sh", "-c", f"cd {folder} && {text}"), tools=tools)
 
 
-async def test_a_part_that_waits_for_its_tool_holds_up_no_lane(tmp_path: Path) -> None:
-    os.mkfifo(tmp_path / "pipe")
-    build = shell(tmp_path, "build", "cat pipe && touch built")
-    needy = [shell(tmp_path, f"needy{lane}", "test -e built", build) for lane in range(LANES)]
-    runs = await lanes_of(tmp_path, *needy, shell(tmp_path, "last", "echo >pipe")).run()
-    assert [run.attempts[0].code for run in runs] == [0] * (LANES + 1)
+class Company(Progress):
+    """Records what runs at the moment when each part begins."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.moments: list[set[str]] = []
+
+    def begins(self, name: str, notes: Path) -> None:
+        super().begins(name, notes)
+        self.moments.append(set(self._running))
+
+
+async def test_all_tools_are_installed_before_any_part_begins(tmp_path: Path) -> None:
+    tools = [shell(tmp_path, name, "true") for name in ("get", "build")]
+    parts, company = [shell(tmp_path, "modest", "true"), shell(tmp_path, "needy", "true", *tools)], Company()
+    await Lanes(parts, tmp_path, company, tools_required=True).run()
+    assert company.moments == [{"get"}, {"build"}, {"modest"}, {"modest", "needy"}]
+
+
+async def test_a_part_with_a_cluster_runs_alone(tmp_path: Path) -> None:
+    clusters, company = ("e2e", "upgrade"), Company()
+    parts = [replace(shell(tmp_path, name, "true"), has_cluster=name in clusters) for name in ("unit", *clusters, "lint")]
+    await Lanes(parts, tmp_path, company, tools_required=True).run()
+    assert company.moments == [{"unit"}, {"unit", "lint"}, {"e2e"}, {"upgrade"}]
+
+
+async def test_a_test_cannot_install_from_a_registry(tmp_path: Path) -> None:
+    assert judge(await lanes_of(tmp_path, part_of(tmp_path, "installs", INSTALLS)).run()).good
+
+
+@pytest.mark.skipif(not own_network_prefix(), reason="only root makes a network namespace")
+@pytest.mark.parametrize("own_network", [False, True])
+async def test_a_port_of_the_machine_is_free_in_a_parts_own_network(tmp_path: Path, own_network: bool) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        script = "import socket; server = socket.create_server({0}); socket.create_connection({0})".format(taken.getsockname())
+        part = Part(name="listens", program=(sys.executable, "-c", script), own_network=own_network)
+        assert judge(await lanes_of(tmp_path, part).run()).good == own_network
+
+
+async def test_a_part_is_charged_its_own_processor_time(tmp_path: Path, capfd) -> None:
+    busy = Part(name="busy", program=(sys.executable, "-c", "import time\nwhile time.process_time() < 1: pass\nexit(1)"))
+    await lanes_of(tmp_path, replace(shell(tmp_path, "idle", "false"), tools=(busy,))).run()
+    assert re.findall(r"(\w+) FAILED after \d+ s \((\d+) s of CPU\)", capfd.readouterr().out) == [("busy", "1"), ("idle", "0")]
 
 
 @pytest.fixture

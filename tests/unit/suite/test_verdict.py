@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tests.suite.notes import Note, Notes, read_notes
-from tests.suite.parts import Part
+from tests.suite.part import Part
 from tests.suite.runs import Attempt, PartRun
 from tests.suite.verdict import SLOWEST, Verdict, judge
 
