@@ -3,7 +3,6 @@ apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:
   name: confidential
-  namespace: default
 spec:
   replicas: 1
   confidential: true

@@ -3,7 +3,6 @@ apiVersion: veil.dev/v1alpha1
 kind: CronJob
 metadata:
   name: clock
-  namespace: default
 spec:
   schedule: "*/10 * * * *"
   concurrencyPolicy: Forbid

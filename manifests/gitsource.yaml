@@ -3,7 +3,6 @@ apiVersion: veil.dev/v1alpha1
 kind: GitSource
 metadata:
   name: shop
-  namespace: default
 spec:
   url: file:///tmp/shop
   ref: {branch: main}

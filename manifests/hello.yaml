@@ -3,7 +3,6 @@ apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:
   name: hello
-  namespace: default
   labels:
     app: hello
 spec:

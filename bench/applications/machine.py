@@ -20,6 +20,7 @@ from veil.config import ENV_FILE
 from veil.dev import start, up
 from veil.dev.layout import ClusterRecord, Layout
 from veil.dev.processes import spawn
+from veil.dev.settings import DevPlan
 from veil.dev.steps import Steps
 from veil.runtime.machine.mounts import mount_tmpfs
 from veil.types import Figures
@@ -54,7 +55,7 @@ def main() -> None:
     if Layout(directory).record.exists():
         asyncio.run(start.start(Layout(directory), Steps(), ""))
     else:
-        asyncio.run(up.up(Layout(directory), up.DevPlan(nodes=arguments.nodes, runtime="containerd"), Steps()))
+        asyncio.run(up.up(Layout(directory), DevPlan(nodes=arguments.nodes, runtime="containerd"), Steps()))
 
 
 def _start_node(layout: Layout, record: ClusterRecord, name: str) -> None:

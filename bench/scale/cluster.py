@@ -22,9 +22,10 @@ from veil.dev.down import down
 from veil.dev.layout import Layout, NodeRecord
 from veil.dev.needed import check_memory
 from veil.dev.nodes import api_of, start_node
+from veil.dev.settings import DevPlan
 from veil.dev.status import status_of
 from veil.dev.steps import Steps
-from veil.dev.up import DevPlan, up
+from veil.dev.up import up
 from veil.errors import NodeUnavailable, VeilError
 
 MEMBERS = 3

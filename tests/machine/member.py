@@ -18,8 +18,9 @@ from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
 from veil.chain.devchain import DevChain
 from veil.dev.layout import Layout
+from veil.dev.settings import DevPlan
 from veil.dev.steps import Steps
-from veil.dev.up import DevPlan, up
+from veil.dev.up import up
 
 OUTSIDE = {"VEIL_PRESET": "wan", "VEIL_LIBP2P_LISTEN": f"/ip4/{HOST}/tcp/0", "VEIL_NODE_TAINTS": "committee=only"}
 

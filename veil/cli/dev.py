@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from veil.dev.layout import DEFAULT_DIR, Layout
+from veil.dev.layout import DEFAULT_DIR, ORGANISATIONS, Layout
 
 NODES_MAX = 360
 """With more nodes, the ports of their sites would overlap."""
@@ -36,26 +36,41 @@ def dev() -> None:
     show_default=True,
     help="process needs no root, and isolates nothing",
 )
+@click.option("--founded", is_flag=True, help="start what three organisations get from `veil found` and `veil join`")
+@click.option(
+    "--chain",
+    type=click.Choice(["members", "anvil"]),
+    help="a founded cluster's chain; anvil needs neither geth nor CometBFT (default: members)",
+)
 @click.option("--capture", is_flag=True, help="record all messages between nodes, to check what they reveal")
 @click.option("--replace", is_flag=True, help="first remove the cluster that is in the directory")
 @_directory
-def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) -> None:
+def up(nodes: int, runtime: str, founded: bool, chain: str | None, capture: bool, replace: bool, directory: Path) -> None:
     """Start a cluster and wait until it is ready.
+
+    A plain cluster starts in seconds, with weak keys and no limits between its nodes. A founded one takes minutes, and has the
+    organisations clinic, lab and city, with production keys and the defaults of a real cluster.
 
     If ~/.veil/config is missing or belongs to a stopped development cluster, it points to the new cluster afterwards.
     """
     from veil.dev.down import down as take_down
+    from veil.dev.founded import up_founded
     from veil.dev.needed import check_machine, check_memory
+    from veil.dev.settings import DevPlan
     from veil.dev.steps import Steps
-    from veil.dev.up import DevPlan
     from veil.dev.up import up as bring_up
 
+    if chain == "members" and not founded:
+        raise click.UsageError("--chain members needs --founded.")
+    if founded and nodes != len(ORGANISATIONS):
+        raise click.UsageError("--founded starts three organisations with one node each: leave out --nodes.")
+    plan = DevPlan(nodes=nodes, runtime=runtime, capture=capture, uses_anvil=chain == "anvil" or not founded)
     layout, steps = Layout(directory.expanduser().resolve()), Steps()
     if replace and layout.record.exists():
-        check_machine(runtime)
+        check_machine(runtime, uses_anvil=plan.uses_anvil)
         check_memory(nodes, replaced=layout.load())
         take_down(layout, steps)
-    asyncio.run(bring_up(layout, DevPlan(nodes=nodes, runtime=runtime, capture=capture), steps))
+    asyncio.run((up_founded if founded else bring_up)(layout, plan, steps))
 
 
 @dev.command(short_help="remove the cluster and all its files")
@@ -74,7 +89,7 @@ def down(directory: Path) -> None:
 def stop(node: str, directory: Path) -> None:
     """Stop nodes, containers and the chain, and keep all files. `veil dev start` brings the cluster back.
 
-    With NODE, stop only that node and its containers. The kubeconfig leads to the first node.
+    With NODE, switch off only that machine: its node, its containers and its validator. The kubeconfig leads to the first node.
     """
     from veil.dev.steps import Steps
     from veil.dev.stop import stop as stop_cluster
@@ -129,7 +144,7 @@ def status(output: str, directory: Path) -> None:
 
 @dev.command(short_help="show what each party saw of a workload")
 @click.argument("workload", default="hello")
-@click.option("-n", "--namespace", default="default", show_default=True, help="the workload's namespace")
+@click.option("-n", "--namespace", default="", help="the workload's namespace (default: default, or the founder's)")
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
     """Show a workload's placements on the chain, what was sent, and what each party saw."""

@@ -1,1 +1,1 @@
-"""`veil dev`: a whole cluster on one machine, of real parts: anvil, the registry, a ceremony, nodes, a containerd each."""
+"""`veil dev`: a whole cluster on one machine, of real parts: a chain, the registry, a ceremony, nodes, a containerd each."""

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from veil.dev.layout import Layout
+from veil.dev.layout import ORGANISATIONS, Layout
 from veil.dev.processes import is_alive
 from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid
@@ -17,7 +17,7 @@ def give_access(layout: Layout, node: Path, steps: Steps) -> None:
     The user's default one leads to it when there is none, or when it is that of a development cluster that does not run.
     That changes `veil` in every terminal, so the user is told.
     """
-    text = (node / "api" / "kubeconfig").read_text()
+    text = (node / ("kubeconfig" if layout.is_founded else "api/kubeconfig")).read_text()
     layout.kubeconfig.touch(mode=0o600)
     layout.kubeconfig.write_text(text)
     default = DEFAULT.expanduser()
@@ -66,4 +66,6 @@ def say_how_to_go_on(layout: Layout, steps: Steps) -> None:
         if other := _cluster_of(default):
             steps.note(f"without a kubeconfig `veil` asks the cluster in {other.root}; for this one:")
         steps.note(f"export VEIL_KUBECONFIG={layout.kubeconfig}")
+    if layout.is_founded:
+        steps.note(f"you are {ORGANISATIONS[0]}; `{layout.command('status')}` names the other organisations' kubeconfigs")
     steps.note(f"try `veil get nodes`, or kubectl --kubeconfig {layout.kubeconfig} get nodes")

@@ -20,7 +20,9 @@ def down(layout: Layout, steps: Steps) -> None:
         steps.note(f"no cluster in {layout.root}")
         return
     with steps.step("nodes stopped"):
-        stop([process for process in record.processes if process.role.endswith("/node")])
+        stop(record.of_service("command"))  # those of a founding that was killed, which may still start services
+        record = layout.existing()
+        stop(record.of_service("node"))
     with steps.step("containers, mounts and cgroups removed"):
         asyncio.run(_remove_containers(layout, record))
     with steps.step("chain stopped, files removed"):

@@ -2,7 +2,7 @@
 
 ``cluster.json`` is written after every process that was started, so that `veil dev down` finds all of them however far
 `veil dev up` came. A process is known by its pid AND its start time: a pid that was given to another process since is left
-alone.
+alone. The services of a founded cluster record themselves, in their machines' directories.
 """
 
 import fcntl
@@ -13,11 +13,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Literal
 
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
+from veil.runtime.machine.detached import read_record
 
 DEFAULT_DIR = Path("~/.veil/dev")
+ORGANISATIONS = ("clinic", "lab", "city")
+"""The members of a founded cluster. Each has a machine and a namespace of its name, and the first is the founder."""
+
 SOCKET_PATH_MAX_BYTES = 107
 """What Linux takes for a unix socket's path."""
 
@@ -59,6 +64,10 @@ class ClusterRecord:
         """In the place of an earlier one of that role."""
         self.processes = [*(one for one in self.processes if one.role != process.role), process]
 
+    def of_service(self, service: str) -> list[ProcessRecord]:
+        """Returns that process of every machine."""
+        return [process for process in self.processes if process.role.endswith(f"/{service}")]
+
     def process(self, role: str) -> ProcessRecord | None:
         """The last one that was started for ``role``, alive or not."""
         return next((one for one in self.processes if one.role == role), None)
@@ -93,6 +102,19 @@ class Layout:
     def containerd(self, name: str) -> Path:
         return self.node(name) / "containerd"
 
+    @property
+    def is_founded(self) -> bool:
+        return self.node(ORGANISATIONS[0]).exists()
+
+    @property
+    def has_members_chain(self) -> bool:
+        return self.is_founded and not self.chain.exists()
+
+    @property
+    def services(self) -> tuple[Literal["chain", "node"], ...]:
+        """What each machine runs beside its containerd, in the order of their start."""
+        return ("chain", "node") if self.has_members_chain else ("node",)
+
     def command(self, words: str) -> str:
         """Returns the command line that does ``words`` to this cluster. Without --dir, advice would hit the default one."""
         is_default = self.root == DEFAULT_DIR.expanduser().resolve()
@@ -114,12 +136,18 @@ class Layout:
             raw = json.loads(self.record.read_text())
             nodes = [NodeRecord(**node) for node in raw.pop("nodes")]
             processes = [ProcessRecord(**process) for process in raw.pop("processes")]
-            return ClusterRecord(nodes=nodes, processes=processes, **raw)
+            record = ClusterRecord(nodes=nodes, processes=processes, **raw)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ConfigInvalid(
                 f"{self.record} is not the record of a cluster: {error}",
                 hint="another version of Veil may have written it: end that cluster's processes, then remove the directory",
             ) from error
+        for path in self.root.glob("nodes/*/*.process"):
+            if path.stem in self.services and (process := read_record(path)):
+                record.put(
+                    ProcessRecord(role=f"{path.parent.name}/{path.stem}", pid=process.pid, started_ticks=process.start_ticks)
+                )
+        return record
 
     def existing(self) -> ClusterRecord:
         """What was started here. Raises NotFound, ConfigInvalid."""

@@ -1,5 +1,6 @@
 """Checks a machine before a development cluster is made on it, and reports all that is missing at once."""
 
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -7,10 +8,14 @@ import psutil
 
 from veil.agent.machine.capacity import measure_machine
 from veil.chain.devchain import find_anvil
-from veil.dev.layout import ClusterRecord
+from veil.dev.layout import ClusterRecord, Layout
 from veil.dev.nodes import runs
+from veil.dev.processes import is_alive
+from veil.dev.settings import DevPlan
+from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid, LimitExceeded, VeilError
 from veil.fhe.evaluation import installed
+from veil.members_chain.programs.install import GO_HINT, missing_programs
 from veil.runtime.daemon import available
 from veil.runtime.images.busybox import find_busybox
 
@@ -19,10 +24,36 @@ NODE_BYTES = 300 * MIB
 """What a node takes with its containerd, and with a few small containers."""
 
 
-def check_machine(runtime: str) -> None:
+def check_new_cluster(layout: Layout, plan: DevPlan, steps: Steps) -> None:
+    """Raises VeilError if the directory is in use, or if this machine cannot run the cluster."""
+    layout.check(plan.nodes)
+    known = layout.load()
+    if known is not None:
+        living = sum(is_alive(process) for process in known.processes)
+        raise ConfigInvalid(
+            f"a cluster is already in {layout.root} ({living} processes running)",
+            hint=f"see it with `{layout.command('status')}`, bring it back with `{layout.command('start')}`, "
+            f"remove it with `{layout.command('down')}`, or give --replace",
+        )
+    if layout.root.exists() and any(layout.root.iterdir()):
+        raise ConfigInvalid(
+            f"{layout.root} is not empty, and `veil dev down` would remove it with everything in it",
+            hint="give a directory of its own with --dir",
+        )
+    check_machine(plan.runtime, uses_anvil=plan.uses_anvil)
+    check_memory(plan.nodes)
+    if plan.runtime == "process":
+        steps.note(
+            "NOT ISOLATED: containers are plain processes of this machine, with your rights. For trying out only.",
+            style="bold red",
+        )
+
+
+def check_machine(runtime: str, *, uses_anvil: bool = True) -> None:
     """Raises VeilError: what is missing and how to install it."""
     of_containers = (_check_containerd, find_busybox) if runtime == "containerd" else ()
-    missing = [error for look in (*of_containers, find_anvil, installed.check) if (error := _refusal(look)) is not None]
+    of_chain = find_anvil if uses_anvil else _check_members_chain
+    missing = [error for look in (*of_containers, of_chain, installed.check) if (error := _refusal(look)) is not None]
     if len(missing) == 1:
         raise missing[0]
     if missing:
@@ -52,6 +83,11 @@ def _check_containerd() -> None:
             f"containerd cannot run here: {why}",
             hint="run as root, or try `--runtime process` (plain processes, nothing isolated)",
         )
+
+
+def _check_members_chain() -> None:
+    if missing_programs() and not shutil.which("go"):
+        raise ConfigInvalid("the programs of the members' chain are not installed", hint=f"give --chain anvil, or {GO_HINT}")
 
 
 def _refusal(look: Callable[[], object]) -> VeilError | None:

@@ -12,10 +12,12 @@ from veil.client.kubeconfig import KubeConfig
 from veil.config import ENV_FILE
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.processes import is_alive, record_of, spawn
+from veil.dev.steps import Steps
 from veil.errors import Conflict, NodeUnavailable, NotFound
+from veil.founding.services import DetachedServices
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import load_busybox
+from veil.runtime.images.busybox import build_busybox, load_busybox
 
 CONTAINERD_NAMESPACE = "veil"
 READY_TIMEOUT_S = 120.0
@@ -30,6 +32,15 @@ what web servers ask for: nothing keeps a workload from a port that a program of
 def containerd_of(layout: Layout, name: str) -> PrivateContainerd:
     """The node's own, running or not."""
     return PrivateContainerd(layout.containerd(name), layout.node(name) / "containerd.log")
+
+
+async def make_containerds(layout: Layout, record: ClusterRecord, steps: Steps) -> None:
+    """Gives each node of a new cluster its containerd, if that is the runtime."""
+    if record.runtime == "containerd":
+        with steps.step(f"containerd for each of {len(record.nodes)} nodes, with the busybox image"):
+            layout.busybox.parent.mkdir(exist_ok=True)
+            await asyncio.to_thread(build_busybox, layout.busybox)
+            await asyncio.gather(*(start_containerd(layout, record, node.name) for node in record.nodes))
 
 
 async def start_containerd(layout: Layout, record: ClusterRecord, name: str) -> PrivateContainerd:
@@ -48,12 +59,8 @@ async def start_containerd(layout: Layout, record: ClusterRecord, name: str) -> 
 
 
 def start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
-    """Start the node's process. Raises Conflict where one that is not the cluster's serves its directory."""
-    if _answers(layout.node(name) / "api.sock"):
-        raise Conflict(
-            f"{name} is already running: it was started by hand, outside of `veil dev`",
-            hint=f"end `veil node run --dir {layout.node(name)}`, then try again",
-        )
+    """Starts a plain cluster's node. Raises Conflict where one that is not the cluster's serves its directory."""
+    _refuse_second_node(layout, name)
     command = [sys.executable, "-m", "veil", "node", "run", "--dir", str(layout.node(name))]
     (copies := layout.root / "backups").mkdir(mode=0o700, exist_ok=True)
     settings = (layout.node(name) / ENV_FILE).read_text()
@@ -63,14 +70,32 @@ def start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
     layout.save(record)
 
 
+async def start_services(layout: Layout, record: ClusterRecord, name: str) -> bool:
+    """Starts a founded machine's chain and node as `veil found` does. False if they ran already. Raises Conflict."""
+    resting = [service for service in layout.services if not runs(record, name, service)]
+    if "node" in resting:
+        _refuse_second_node(layout, name)
+    for service in resting:
+        await DetachedServices(layout.node(name)).start(service)
+    return bool(resting)
+
+
+def _refuse_second_node(layout: Layout, name: str) -> None:
+    if _answers(layout.node(name) / "api.sock"):
+        raise Conflict(
+            f"{name} is already running: it was started by hand, outside of `veil dev`",
+            hint=f"end `veil node run --dir {layout.node(name)}`, then try again",
+        )
+
+
 def _answers(path: Path) -> bool:
     with socket.socket(socket.AF_UNIX) as client:
         return client.connect_ex(str(path)) == 0
 
 
-def runs(record: ClusterRecord, name: str) -> bool:
-    """Whether the node's process is alive."""
-    process = record.process(f"{name}/node")
+def runs(record: ClusterRecord, name: str, service: str = "node") -> bool:
+    """True if that process of the machine is alive."""
+    process = record.process(f"{name}/{service}")
     return process is not None and is_alive(process)
 
 

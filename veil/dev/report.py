@@ -35,7 +35,9 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     record = layout.existing()
     if not record.nodes:
         raise NotFound(f"no nodes in {layout.root}", hint=f"start a cluster with `{layout.command('up --replace')}`")
-    home = Path(record.nodes[0].directory)
+    namespace = namespace or (record.nodes[0].name if layout.is_founded else "default")
+    of_namespace = [node for node in record.nodes if layout.is_founded and node.name == namespace]
+    home = Path((of_namespace or record.nodes)[0].directory)
     async with ApiClient(KubeConfig(server=f"unix://{home / 'api.sock'}")) as api:
         instances = [one for one in (await api.list(INSTANCES, namespace))["items"] if one["spec"]["workload"] == name]
     events = await _events(record)
@@ -49,7 +51,14 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     terminal.table(_parts(envelope, demand, epoch, blobs))
     threshold, committee = epoch.threshold, len(epoch.committee)
     terminal.table(
-        parties(public_template=public, winners=winners, threshold=threshold, committee=committee, sealed=epoch.seals_marks)
+        parties(
+            public_template=public,
+            winners=winners,
+            threshold=threshold,
+            committee=committee,
+            sealed=epoch.seals_marks,
+            is_founded=layout.is_founded,
+        )
     )
 
 
@@ -116,7 +125,9 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     return table
 
 
-def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool) -> BoxedTable:
+def parties(
+    *, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool, is_founded: bool = False
+) -> BoxedTable:
     """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members.
 
     ``sealed`` is true in a key epoch that seals its marks.
@@ -141,8 +152,8 @@ def parties(*, public_template: bool, winners: Iterable[str], threshold: int, co
     table.add_row("home nodes, viewers", "the whole workload, with its logs", "")
     table.caption = (
         "No party saw what another node has free. A node can have several roles: each node of a new development cluster "
-        f"is in the committee, and {threshold} of them together could decrypt every figure. "
-        "So could the one dealer that made its keys."
+        f"is in the committee, and {threshold} of them together could decrypt every figure."
+        + ("" if is_founded else " So could the one dealer that made its keys.")
     )
     return table
 

@@ -6,7 +6,7 @@ from veil.chain.devchain import DevChain
 from veil.chain.endpoints.rpc import Rpc
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
-from veil.dev.nodes import containerd_of, runs, start_containerd, start_node, wait_ready
+from veil.dev.nodes import containerd_of, runs, start_containerd, start_node, start_services, wait_ready
 from veil.dev.processes import record_of
 from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid, NotFound
@@ -27,7 +27,13 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
         nodes = chosen_nodes(layout, record, name)
         if not await _start(layout, record, nodes, steps):
             steps.note(f"{name or f'the cluster in {layout.root}'} runs already")
-    lonely = sum(runs(record, node.name) for node in record.nodes) == 1
+    record = layout.existing()
+    off = [node.name for node in record.nodes if not runs(record, node.name)]
+    if off and layout.has_members_chain:
+        steps.note(f"{name} is started, but the members' chain makes no blocks without {' and '.join(off)}")
+        steps.note(f"`{layout.command('start')}` starts all machines, and waits until they are ready")
+        return
+    lonely = len(record.nodes) - len(off) == 1
     for node in nodes:
         with steps.step(f"{node.name} ready"):
             await wait_ready(record, node, but=NEEDS_OTHERS if lonely else ())
@@ -41,6 +47,8 @@ async def _start(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord],
     """False when all of it ran already."""
     chain = await _start_chain(layout, record, steps)
     containerds = await _start_containerds(layout, record, nodes, steps)
+    if layout.is_founded:
+        return any([await start_services(layout, record, node.name) for node in nodes]) or chain or containerds
     resting = [node for node in nodes if not runs(record, node.name)]
     for node in resting:
         start_node(layout, record, node.name)
@@ -63,7 +71,7 @@ def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeR
 async def _start_chain(layout: Layout, record: ClusterRecord, steps: Steps) -> bool:
     """On its earlier port: the nodes' settings name it."""
     chain = DevChain(layout.chain)
-    if chain.running():
+    if layout.has_members_chain or chain.running():
         return False
     with steps.step(f"chain at {record.rpc_url}"):
         await chain.start()

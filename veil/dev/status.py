@@ -5,22 +5,35 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from veil.dev.layout import Layout, NodeRecord
+from veil.dev.layout import ORGANISATIONS, Layout, NodeRecord
 from veil.dev.processes import is_alive
 from veil.terminal import BoxedTable, StyledText, TerminalWriter
 
 
 def status_of(layout: Layout) -> dict[str, Any]:
-    """``nodes[]`` (name, peerID, operator, api, pids, runtime), ``chain`` (rpc, contract, pid), ``runtime``. Raises NotFound."""
+    """Returns what `-o json` prints. ``chain`` is anvil, or the founder's part of the members' chain. Raises NotFound."""
     record = layout.existing()
     pids = {process.role: process.pid for process in record.processes if is_alive(process)}
+    kind, role = ("members", f"{ORGANISATIONS[0]}/chain") if layout.has_members_chain else ("anvil", "chain")
     return {
         "directory": str(layout.root),
+        "founded": layout.is_founded,
         "runtime": record.runtime,
         "kubeconfig": str(layout.kubeconfig),
-        "chain": {"rpc": record.rpc_url, "contract": record.contract, "block": record.contract_block, "pid": pids.get("chain")},
+        "chain": {
+            "kind": kind,
+            "rpc": record.rpc_url,
+            "contract": record.contract,
+            "block": record.contract_block,
+            "pid": pids.get(role),
+        },
         "nodes": [_node(layout, node, record.runtime, pids) for node in record.nodes],
+        "organisations": [_organisation(layout, name) for name in ORGANISATIONS] if layout.is_founded else [],
     }
+
+
+def _organisation(layout: Layout, name: str) -> dict[str, Any]:
+    return {"name": name, "namespace": name, "kubeconfig": str(layout.node(name) / "kubeconfig"), "nodes": [name]}
 
 
 def _node(layout: Layout, node: NodeRecord, runtime: str, pids: dict[str, int]) -> dict[str, Any]:
@@ -53,7 +66,10 @@ def show(state: dict[str, Any]) -> None:
     terminal.table(table)
     stopped = [] if state["chain"]["pid"] else [StyledText(" not running", "red")]
     terminal.line(f"chain {state['chain']['rpc']}  registry {state['chain']['contract']}", *stopped)
-    if stopped or not all("node" in node["pids"] for node in state["nodes"]):
-        terminal.line(f"`{Layout(Path(state['directory'])).command('start')}` brings back what does not run")
+    for organisation in state["organisations"]:
+        terminal.line(f"as {organisation['name']}: export VEIL_KUBECONFIG={organisation['kubeconfig']}", soft_wrap=True)
+    layout = Layout(Path(state["directory"]))
+    if stopped or not all(service in node["pids"] for node in state["nodes"] for service in layout.services):
+        terminal.line(f"`{layout.command('start')}` brings back what does not run")
     else:
         terminal.line(f"kubectl --kubeconfig {state['kubeconfig']} get workloads")

@@ -24,16 +24,17 @@ async def stop(layout: Layout, steps: Steps) -> None:
             steps.note(f"the cluster in {layout.root} is stopped already")
             return
         with steps.step("nodes stopped"):
-            await asyncio.to_thread(stop_processes, [one for one in record.processes if one.role.endswith("/node")])
+            await asyncio.to_thread(stop_processes, record.of_service("node"))
         with steps.step("containers ended, each within its grace period"):
             await asyncio.gather(*(end_containers(layout, record.runtime, node) for node in record.nodes))
         with steps.step("chain stopped, its state written"):
             await DevChain(layout.chain).stop()
+            await asyncio.to_thread(stop_processes, record.of_service("chain"))
         steps.note(f"`{layout.command('start')}` brings the cluster back")
 
 
 async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
-    """Ends one node and its containers, as a shutdown of its machine would. Raises NotFound, ConfigInvalid."""
+    """Ends one node, its containers and its validator, as a shutdown of its machine would. Raises NotFound, ConfigInvalid."""
     layout.existing()
     with layout.locked():
         record = layout.existing()
@@ -41,6 +42,9 @@ async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
         with steps.step(f"{name} and its containers stopped"):
             await asyncio.to_thread(stop_processes, [one for one in record.processes if one.role == f"{name}/node"])
             await end_containers(layout, record.runtime, node)
+        if validator := record.process(f"{name}/chain"):
+            with steps.step("its part of the members' chain stopped"):
+                await asyncio.to_thread(stop_processes, [validator])
         steps.note(f"`{layout.command(f'start {name}')}` brings it back")
 
 

@@ -22,6 +22,7 @@ from veil.founding.invitation import InvitationLine, Name, kept_lines
 from veil.identity import Identity
 from veil.inbound.web_port import WebPort
 from veil.members_chain.files import ChainFiles
+from veil.mesh.loopback import EVERYWHERE, listen_host
 from veil.printable import printable
 from veil.services.encryption import server_context
 from veil.types import Address, Clock
@@ -63,12 +64,13 @@ class Reception:
 
     async def sync(self) -> None:
         """Opens or closes the port. It is level-triggered. Raises OSError."""
-        tickets = [line.ticket.address for line in kept_lines(self._directory, self._clock.now_s())]
+        lines = list(kept_lines(self._directory, self._clock.now_s()))
+        tickets = [line.ticket.address for line in lines]
         self._relaying = {ticket: self._relaying.get(ticket) or asyncio.Lock() for ticket in tickets}
         if not tickets:
             await self.close()
         elif self._open is None:
-            await self._listen()
+            await self._listen(lines[0].host)
 
     async def close(self) -> None:
         if self._open is not None:
@@ -76,7 +78,7 @@ class Reception:
             port.close()
             await runner.cleanup()
 
-    async def _listen(self) -> None:
+    async def _listen(self, address: str) -> None:
         app, port = web.Application(client_max_size=REQUEST_MAX_BYTES), WebPort(server_context(self._identity))
         app.router.add_post(PATH, self._serve)
         port.watch(app)
@@ -84,7 +86,7 @@ class Reception:
         await runner.setup()
         self._open = port, runner
         try:
-            await port.open(runner, "" if socket.has_dualstack_ipv6() else "0.0.0.0", PORT)  # noqa: S104 - joiners are anywhere
+            await port.open(runner, listen_host(address, "" if socket.has_dualstack_ipv6() else EVERYWHERE), PORT)
         except OSError:
             await self.close()
             raise

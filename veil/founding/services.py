@@ -12,6 +12,7 @@ from veil import subprocesses
 from veil.child import OUTSIDE, environment
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, Unavailable
+from veil.founding.answers import read_answers
 from veil.members_chain.programs.install import FOLDERS
 from veil.runtime.machine.detached import read_record, spawn
 
@@ -85,9 +86,13 @@ class DetachedServices:
     async def start(self, service: Service) -> None:
         """Starts it unless it runs. Raises ContainerFailed."""
         record, log = (self.directory / f"{service}.{ending}" for ending in ("process", "log"))
-        if (process := read_record(record)) is None or not process.alive():
-            command = [sys.executable, "-m", "veil", service, "run", "--dir", str(self.directory)]
-            await spawn(command, record=record, env=environment(*OUTSIDE, FOLDERS), cwd=Path("/"), stdout=log, stderr=log)
+        if (process := read_record(record)) is not None and process.alive():
+            return
+        answers = read_answers(self.directory)
+        folders = {name: value for name, value in (answers.variables if answers else ()) if name == FOLDERS}
+        command = [sys.executable, "-m", "veil", service, "run", "--dir", str(self.directory)]
+        variables = folders | environment(*OUTSIDE, FOLDERS)
+        await spawn(command, record=record, env=variables, cwd=Path("/"), stdout=log, stderr=log)
 
     def log_hint(self, service: Service) -> str:
         return f"see {self.directory / service}.log"

@@ -11,6 +11,7 @@ from veil.durable import replace_file
 from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.members_chain.rules.genesis import Genesis
+from veil.mesh.loopback import listen_host
 
 PORT = 4003
 RPC_PORT = 4005
@@ -24,8 +25,12 @@ class ChainAddress(msgspec.Struct, frozen=True):
     rpc_port: int = RPC_PORT
 
     @property
+    def rpc_host(self) -> str:
+        return listen_host(self.host, "127.0.0.1")
+
+    @property
     def rpc_url(self) -> str:
-        return f"http://127.0.0.1:{self.rpc_port}"
+        return f"http://{self.rpc_host}:{self.rpc_port}"
 
 
 class ChainFiles:

@@ -105,7 +105,7 @@ class ChainService:
         async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             if not self._is_serving:  # only now has geth all blocks again that it had before a crash
-                await self._geth.serve(self._address.rpc_port)
+                await self._geth.serve(self._address.rpc_host, self._address.rpc_port)
                 self._is_serving = True
             log.info("at block %d, %s", application.head.number, "ready to sign" if signs else "listening before it signs")
             work = list(map(tasks.create_task, (self._watch(application), carrier.spread_new(), carrier.spread_waiting())))

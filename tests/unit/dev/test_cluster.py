@@ -14,9 +14,9 @@ from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.down import down
 from veil.dev.layout import SOCKET_PATH_MAX_BYTES, ClusterRecord, Layout, NodeRecord, ProcessRecord
 from veil.dev.processes import STOP_GRACE_S, is_alive, record_of, spawn, started_ticks, stop
+from veil.dev.settings import DevPlan, subnet_of
 from veil.dev.status import show, status_of
 from veil.dev.steps import Steps
-from veil.dev.up import DevPlan
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 
 Veil = pytest.CaptureFixture[str]
@@ -78,7 +78,7 @@ def test_a_directory_too_deep_for_sockets_is_refused_at_once() -> None:
 
 
 def test_no_two_nodes_have_the_same_subnet(layout: Layout) -> None:
-    assert len({up_module.subnet_of(layout, number) for number in range(1, 361)}) == 360
+    assert len({subnet_of(layout, number) for number in range(1, 361)}) == 360
 
 
 async def test_a_directory_with_anything_in_it_is_not_taken(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:

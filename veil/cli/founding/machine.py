@@ -45,6 +45,7 @@ from veil.members_chain import files
 from veil.members_chain.checkpoint import has_reached
 from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
 from veil.members_chain.status import chain_status
+from veil.mesh.loopback import is_dev_machine, listen_host
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Address
 from veil.wire.objects import namespace_id
@@ -60,6 +61,9 @@ DISK_MIN_GIB = 5
 MEMORY_MIN_GIB = 3
 NODE_GAS = 5_000_000
 """On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
+
+_THERE_BEFORE = (".", "lost+found", "claims", "containerd")
+"""A new node's directory may hold these: it can be a disk, have one for claims, and have a containerd of its own."""
 
 _NOT_FROM_ENVIRONMENT = {"VEIL_DIR", "VEIL_CHAIN_RPC", "VEIL_CONTRACT_ADDRESS", "VEIL_CONTRACT_BLOCK"}
 
@@ -109,9 +113,10 @@ class NewMachine:
 
     def _lacks(self) -> Iterator[str]:
         if not (self.directory / FILE).exists():
-            if any(not path.name.startswith((".", "lost+found", "claims")) for path in self.directory.glob("*")):
+            if any(not path.name.startswith(_THERE_BEFORE) for path in self.directory.glob("*")):
                 yield f"{self.directory} is not empty: name a new --dir"
-            yield from (f"another program listens on port {port}" for port in self._ports() if _is_taken(port))
+            host = listen_host(self.answers.address)
+            yield from (f"another program listens on port {port}" for port in self._ports() if _is_taken(host, port))
         nearest = next(path for path in (self.directory, *self.directory.parents) if path.exists())
         if not os.access(nearest, os.W_OK):
             yield f"you may not write in {nearest}: run this as root"
@@ -299,17 +304,17 @@ async def ask_chain(rpc: str, method: str, *arguments: str) -> int:
 
 def _address_faults(address: str) -> Iterator[str]:
     """The machine's own name may resolve to its loopback, as Debian's does."""
-    if address in ("localhost", "::1") or address.startswith("127."):
-        yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up`"
+    if address in ("localhost", "::1") or (address.startswith("127.") and not is_dev_machine(address)):
+        yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up --founded`"
     try:
         socket.getaddrinfo(address, None)  # noqa: TID251 - the operator names the own machine
     except (OSError, UnicodeError):
         yield f"--address: {address} does not resolve. If only the others can resolve it, add it to /etc/hosts"
 
 
-def _is_taken(port: int) -> bool:
+def _is_taken(host: str, port: int) -> bool:
     try:
-        socket.create_server(("", port)).close()
+        socket.create_server((host, port)).close()
     except OSError:
         return True
     return False

@@ -86,12 +86,13 @@ def init(
 def first_settings(address: str | None) -> dict[str, str]:
     """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
     from veil.cli.diagnosis.route_checks import free_subnet
+    from veil.mesh.loopback import listen_host
     from veil.setting_values import USUAL_POD_NETWORK
 
     return {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
         "VEIL_POD_NETWORK": str(USUAL_POD_NETWORK),
-        "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
+        "VEIL_SERVICES_LISTEN": f"{listen_host(address or '')}:{SERVICES_PORT}",
         "VEIL_STRANGERS_AS_ROOT": "no",
         **_addresses(address),
     }
@@ -183,10 +184,11 @@ def _addresses(address: str | None) -> dict[str, str]:
     """Returns where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.mesh.addresses import parse_place
+    from veil.mesh.loopback import listen_host
 
-    everywhere = f"/ip4/0.0.0.0/tcp/{PORT}"
+    listen = f"/ip4/{listen_host(address or '')}/tcp/{PORT}"
     if address is None:
-        return {"VEIL_LIBP2P_LISTEN": everywhere}
+        return {"VEIL_LIBP2P_LISTEN": listen}
     try:
         version = ip_address(address).version
     except ValueError:
@@ -198,12 +200,12 @@ def _addresses(address: str | None) -> dict[str, str]:
         place = parse_place(f"/dns/{address}/tcp/{PORT}")
     else:
         place = parse_place(f"/ip{version}/{address}/tcp/{PORT}")
-        everywhere = everywhere if version == 4 else f"/ip6/::/tcp/{PORT}"
+        listen = listen if version == 4 else f"/ip6/::/tcp/{PORT}"
     if place.ip is not None and place.ip.is_unspecified:
         raise ConfigInvalid(
             f"--address: nobody can dial {address}", hint="leave it out: the node announces its machine's addresses"
         )
-    return {"VEIL_LIBP2P_LISTEN": everywhere, "VEIL_LIBP2P_ANNOUNCE": str(place)}
+    return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": str(place)}
 
 
 def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list[Path]]:

@@ -15,6 +15,7 @@ from veil.members_chain.programs.user import ProgramsUser, lay_out, open_passage
 from veil.members_chain.rules.blocks import IDLE_S, PROPOSAL_MAX_BYTES
 from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.rules.membership import POWER
+from veil.mesh.loopback import listen_host
 
 HOST_AND_PORT = r"(\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z._-]{1,253}):[0-9]{1,5}"
 
@@ -76,7 +77,7 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str,
         "filter_peers": True,
         "rpc.laddr": f"unix://{files.programs.name}/{files.comet_socket.name}",
         "rpc.unsafe": True,  # for dial_peers; only the service and its programs reach the socket
-        "p2p.laddr": f"tcp://0.0.0.0:{address.port}",
+        "p2p.laddr": f"tcp://{listen_host(address.host)}:{address.port}",
         "p2p.external_address": with_port(address.host, address.port),
         "p2p.addr_book_file": "data/addrbook.json",
         "p2p.addr_book_strict": False,

@@ -63,10 +63,10 @@ class GethClient:
             while True:
                 yield from_hex(msgspec.json.decode(await reader.readline())["params"]["result"])
 
-    async def serve(self, port: int) -> None:
-        """Opens the RPC endpoint on loopback."""
-        await self.call("admin_startHTTP", "127.0.0.1", port, None, "eth,net,web3", "localhost")
-        await self.call("admin_startWS", "127.0.0.1", port, None, "eth,net,web3")
+    async def serve(self, host: str, port: int) -> None:
+        """Opens the RPC endpoint at ``host``, a loopback address."""
+        await self.call("admin_startHTTP", host, port, None, "eth,net,web3", "localhost")
+        await self.call("admin_startWS", host, port, None, "eth,net,web3")
 
     async def block(self, number: int | None = None) -> EvmBlock:
         """Returns a block that geth has; without a number, the newest."""

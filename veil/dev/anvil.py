@@ -1,0 +1,17 @@
+"""Starts anvil as a development cluster's chain."""
+
+from veil.chain.devchain import DevChain
+from veil.dev.layout import ClusterRecord, Layout
+from veil.dev.processes import record_of
+
+FUNDS_ETHER = 1000
+
+
+async def start_anvil(layout: Layout, record: ClusterRecord) -> DevChain:
+    """Starts it, and records its process and its address."""
+    chain = DevChain(layout.chain)
+    await chain.start()
+    record.rpc_url = chain.rpc_url
+    record.put(record_of("chain", chain.pid))
+    layout.save(record)
+    return chain
