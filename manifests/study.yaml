@@ -6,7 +6,7 @@
 #       path: /srv/heart-2026
 #       contact: data-office@clinic.example
 #       owners: [ACCOUNT]
-#       connectTo: [default/collector]
+#       connectTo: [NAMESPACE/collector]
 #
 # and approves the image with `veil dataset approve`. Until then, `veil why count` says whom to ask.
 apiVersion: apps/v1

@@ -1,17 +1,33 @@
-"""A whole cluster for the session: three nodes on this machine, driven from the outside as a user would."""
+"""A whole cluster for the session: three nodes on this machine, driven from the outside as a user would.
 
-import shutil
-import tempfile
+VEIL_TEST_CLUSTER names its kind. In a founded one a test is a guest on the other organisations' machines, with their defaults,
+unless it has the mark `own_node` or `permitted`. VEIL_TEST_CLUSTER_DIR names a cluster that runs already, and stays.
+"""
+
+import os
 from collections.abc import Callable, Generator, Iterator
+from contextlib import nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, new_cluster
+from tests.e2e.cluster.names import IS_FOUNDED, NAMESPACE, UP_OPTIONS
+from tests.e2e.cluster.own_node import set_own_node
+from tests.e2e.cluster.permissions import permit
 
-UP_TIMEOUT_S = 180.0
 FAILED = pytest.StashKey[bool]()
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """A permission is never taken back, so the tests that need none come first."""
+    items.sort(key=lambda item: item.get_closest_marker("permitted") is not None)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker(other := "plain" if IS_FOUNDED else "founded"):
+        pytest.skip(f"it needs VEIL_TEST_CLUSTER={other}")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -28,6 +44,7 @@ def _one_failure_is_one(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
     if request.node.stash.get(FAILED, False) and "cluster" in request.fixturenames:
         shared: Cluster = request.getfixturevalue("cluster")
+        shared.dev("start")
         print(shared.explained())
         shared.clear(began)
 
@@ -35,26 +52,33 @@ def _one_failure_is_one(request: pytest.FixtureRequest) -> Iterator[None]:
 @pytest.fixture(scope="session")
 def cluster() -> Iterator[Cluster]:
     """A cluster that all tests share; taken down at the end, whatever happened."""
-    directory = Path(tempfile.mkdtemp(prefix="veil-e2e-")) / "c"
-    running = Cluster(directory, chosen_runtime())
-    try:
-        running.veil(
-            "dev",
-            "up",
-            "--nodes",
-            "3",
-            "--runtime",
-            running.runtime,
-            "--capture",
-            "--dir",
-            str(directory),
-            timeout_s=UP_TIMEOUT_S,
-        )
+    kept = os.environ.get("VEIL_TEST_CLUSTER_DIR")
+    with nullcontext(Cluster(Path(kept), chosen_runtime())) if kept else new_cluster("--capture", *UP_OPTIONS) as running:
+        running.namespace = NAMESPACE
         yield running
-    finally:
-        done = running.veil("dev", "down", "--dir", str(directory), check=False)
-        shutil.rmtree(directory.parent, ignore_errors=True)
-        assert done.returncode == 0, done.stderr
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _as_the_module_is_marked(request: pytest.FixtureRequest) -> None:
+    """Comes before the module's own fixtures."""
+    if request.node.get_closest_marker("permitted") or request.node.get_closest_marker("own_node"):
+        _follow_marks(request)
+
+
+@pytest.fixture(autouse=True)
+def _as_the_test_is_marked(request: pytest.FixtureRequest) -> None:
+    if "cluster" in request.fixturenames:
+        _follow_marks(request)
+
+
+def _follow_marks(request: pytest.FixtureRequest) -> None:
+    """One restart gives the permissions of all selected tests. A test that runs alone gets only its own."""
+    shared: Cluster = request.getfixturevalue("cluster")
+    if request.node.get_closest_marker("permitted"):
+        marks = [mark for item in request.session.items for mark in item.iter_markers("permitted")]
+        permit(shared, {permission for mark in marks for permission in mark.args})
+    if IS_FOUNDED:
+        set_own_node(shared, is_open=request.node.get_closest_marker("own_node") is not None)
 
 
 @pytest.fixture

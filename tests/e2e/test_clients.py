@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.names import NAMESPACE
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
@@ -61,27 +62,27 @@ def test_the_client_for_python(cluster: Cluster, kubernetes: Any) -> None:
     labels = {"app": "typed"}
     template = client.V1PodTemplateSpec(metadata=client.V1ObjectMeta(labels=labels), spec=pods)
     spec = client.V1DeploymentSpec(selector=client.V1LabelSelector(match_labels=labels), template=template)
-    apps.create_namespaced_deployment("default", client.V1Deployment(metadata=client.V1ObjectMeta(name="typed"), spec=spec))
+    apps.create_namespaced_deployment(NAMESPACE, client.V1Deployment(metadata=client.V1ObjectMeta(name="typed"), spec=spec))
     try:
         named = {"field_selector": "metadata.name=typed", "timeout_seconds": PATIENCE_S}
-        for change in watch.Watch().stream(apps.list_namespaced_deployment, "default", **named):
+        for change in watch.Watch().stream(apps.list_namespaced_deployment, NAMESPACE, **named):
             if change["object"].status.available_replicas:
                 break
-        (pod,) = core.list_namespaced_pod("default", label_selector="app=typed").items
+        (pod,) = core.list_namespaced_pod(NAMESPACE, label_selector="app=typed").items
         assert pod.status.phase == "Running"
         name = pod.metadata.name
         run = core.connect_get_namespaced_pod_exec
-        said = stream.stream(run, name, "default", command=["echo", "hi"], stdout=True, stderr=True, stdin=False, tty=False)
+        said = stream.stream(run, name, NAMESPACE, command=["echo", "hi"], stdout=True, stderr=True, stdin=False, tty=False)
         assert said == "hi\n"
-        apps.patch_namespaced_deployment_scale("typed", "default", {"spec": {"replicas": 1}})
-        assert core.delete_namespaced_pod(name, "default").metadata.uid == pod.metadata.uid
+        apps.patch_namespaced_deployment_scale("typed", NAMESPACE, {"spec": {"replicas": 1}})
+        assert core.delete_namespaced_pod(name, NAMESPACE).metadata.uid == pod.metadata.uid
         since = {"resource_version": pod.metadata.resource_version, "timeout_seconds": PATIENCE_S}
-        for change in watch.Watch().stream(core.list_namespaced_pod, "default", label_selector="app=typed", **since):
+        for change in watch.Watch().stream(core.list_namespaced_pod, NAMESPACE, label_selector="app=typed", **since):
             if change["type"] == "ADDED":
                 break
-        assert core.read_namespaced_pod(name, "default").metadata.uid != pod.metadata.uid, "another one is in its place"
+        assert core.read_namespaced_pod(name, NAMESPACE).metadata.uid != pod.metadata.uid, "another one is in its place"
     finally:
-        apps.delete_namespaced_deployment("typed", "default")
+        apps.delete_namespaced_deployment("typed", NAMESPACE)
 
 
 DEADLINE_S = 90.0

@@ -2,22 +2,20 @@
 
 import json
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, new_cluster
 from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, epochs, hold, key, own_status
 from tests.waiting import eventually
 from veil.agent.machine.secret_reserve import FILE, SecretReserve
 from veil.types import Figures
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(600)]
 
-UP_TIMEOUT_S = 180.0
 
 ALL_MEMORY = SecretReserve(10, Figures(cpu_milli=0, memory_bytes=1 << 50, disk_bytes=0, gpu_count=0))
 """Two nodes find this reserve in their directories, and the third draws its own."""
@@ -26,22 +24,16 @@ ALL_MEMORY = SecretReserve(10, Figures(cpu_milli=0, memory_bytes=1 << 50, disk_b
 @pytest.fixture(scope="module")
 def wary() -> Iterator[Cluster]:
     """A cluster whose nodes have an epoch, and no record of consents: as after their update. Each keeps a secret reserve."""
-    directory = Path(tempfile.mkdtemp(prefix="veil-e2e-")) / "c"
-    running, where = Cluster(directory, chosen_runtime()), ("--dir", str(directory))
-    try:
-        running.veil("dev", "up", "--nodes", "3", "--runtime", running.runtime, *where, timeout_s=UP_TIMEOUT_S)
-        running.veil("dev", "stop", *where)
-        for settings in directory.glob("nodes/*/node.env"):
+    with new_cluster() as running:
+        running.dev("stop")
+        for settings in running.directory.glob("nodes/*/node.env"):
             consenting = settings.read_text().replace("VEIL_KEY_EPOCHS=any", "VEIL_KEY_EPOCHS=consented")
             settings.write_text(consenting + "\nVEIL_SECRET_RESERVE_PERCENT=10\n")
             shutil.rmtree(settings.with_name("consents"))
         for name in ("node-1", "node-2"):
             Path(running.members[name]["directory"], FILE).write_bytes(msgspec.json.encode(ALL_MEMORY))
-        running.veil("dev", "start", *where, timeout_s=UP_TIMEOUT_S)
+        running.dev("start")
         yield running
-    finally:
-        running.veil("dev", "down", *where, check=False)
-        shutil.rmtree(directory.parent, ignore_errors=True)
 
 
 def test_a_secret_reserve_is_open_to_its_own_organisation_alone(wary: Cluster, manifest: Callable[..., Path]) -> None:

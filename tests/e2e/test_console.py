@@ -20,6 +20,7 @@ from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
 from tests.waiting import ENOUGH_S, eventually
+from tests.e2e.cluster.names import NAMESPACE
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect
@@ -96,7 +97,6 @@ def test_a_day_in_the_console(cluster: Cluster, page: Any, manifest: Callable[..
 
     _break_it(page)
     _look_at_a_round(page)
-    _sign_with_a_wallet(cluster, page)
 
     page.get_by_role("button", name="Sign out").click()
     expect(page.get_by_role("heading", name="You are signed out")).to_be_visible()
@@ -134,7 +134,7 @@ def _apply(page: Any) -> None:
 
 def _break_it(page: Any) -> None:
     """More than any node has: what ran goes on, and the page says why the rest waits."""
-    page.goto(page.url.partition("#")[0] + "#workloads/default/shown")
+    page.goto(page.url.partition("#")[0] + f"#workloads/{NAMESPACE}/shown")
     expect(page.get_by_role("columnheader", name="Memory")).to_be_visible()
     page.get_by_role("link", name="Change it").click()
     text = page.get_by_role("textbox")
@@ -148,12 +148,15 @@ def _break_it(page: Any) -> None:
 
 def _look_at_a_round(page: Any) -> None:
     page.get_by_role("link", name="Rounds").click()
-    page.get_by_role("row", name="default/shown-1-0").click()
+    page.get_by_role("row", name=f"{NAMESPACE}/shown-1-0").click()
     expect(page.locator("main dl")).to_contain_text("checks agree, evaluated again here", timeout=PLACED_MS)
 
 
-def _sign_with_a_wallet(cluster: Cluster, page: Any) -> None:
+@pytest.mark.plain
+def test_an_administrator_signs_with_a_wallet(cluster: Cluster, page: Any) -> None:
     """An image is allowed, and no other one, until every one is again."""
+    if cluster.runtime == "process":
+        pytest.skip("plain processes have no images")
     wallet = Wallet(cluster.chain["rpc"], cluster.directory / "admin.key")
     page.expose_function("playWallet", wallet.play)
     page.add_init_script(PAGE)
@@ -178,8 +181,7 @@ def _sign_with_a_wallet(cluster: Cluster, page: Any) -> None:
         assert wallet.asked.count("eth_sendTransaction") == 2
     finally:
         if cluster.get("clusterpolicies", "cluster")["spec"]["images"] != {"allowed": "Every"}:
-            where = ("--dir", cluster.members["node-1"]["directory"], "--keystore", str(cluster.directory / "admin.key"))
-            cluster.veil("policy", "allow-image", "--any", *where)
+            cluster.govern("policy", "allow-image", "--any")
 
 
 class _Published(BaseHTTPRequestHandler):

@@ -1,15 +1,13 @@
 """`veil dev down` leaves nothing: a cluster of one node is taken down while it runs a container."""
 
 import os
-import shutil
-import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, new_cluster
 from tests.e2e.cluster.machine import cgroups_of, processes_of
 from tests.waiting import eventually
 
@@ -19,14 +17,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 @pytest.fixture
 def lonely() -> Iterator[Cluster]:
     """One node, which is its own committee."""
-    directory = Path(tempfile.mkdtemp(prefix="veil-e2e-")) / "c"
-    running = Cluster(directory, chosen_runtime())
-    try:
-        running.veil("dev", "up", "--nodes", "1", "--runtime", running.runtime, "--dir", str(directory), timeout_s=180)
+    with new_cluster("--nodes", "1") as running:
         yield running
-    finally:
-        running.veil("dev", "down", "--dir", str(directory), check=False)
-        shutil.rmtree(directory.parent, ignore_errors=True)
 
 
 def test_a_running_cluster_is_removed_without_a_trace(lonely: Cluster, manifest: Callable[..., Path]) -> None:

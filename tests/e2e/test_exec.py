@@ -13,9 +13,10 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.full_rounds import place_until
+from tests.e2e.cluster.names import NODES, SECOND
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.own_node]
 
 SPREAD = "  placement:\n    policy: Spread"
 
@@ -47,12 +48,12 @@ def test_commands_run_where_the_instance_is(cluster: Cluster, manifest: Callable
     file = manifest("spoken", replicas=3, extra=SPREAD)
     place_until(cluster, file, lambda: all(cluster.all_containers().values()), what="a replica on each node")
     instances = [one for one in cluster.get("instances") if one["spec"]["workload"] == "spoken"]
-    assert {one["status"]["node"] for one in instances} == {"node-1", "node-2", "node-3"}
+    assert {one["status"]["node"] for one in instances} == set(NODES)
     for instance in instances:
         name = instance["metadata"]["name"]
         ran = cluster.veil("exec", name, "--", "sh", "-c", "echo in $VEIL_INSTANCE of $VEIL_NODE; exit 3", check=False)
         assert (ran.returncode, ran.stdout) == (3, f"in {name} of {instance['status']['node']}\n"), ran.stderr
-    (there,) = [one["metadata"]["name"] for one in instances if one["status"]["node"] == "node-2"]
+    (there,) = [one["metadata"]["name"] for one in instances if one["status"]["node"] == SECOND]
     seen, code = in_terminal(cluster, "exec", "-it", there, "--", "sh", typed=b"stty size; echo six$((3+3))\n", until=b"six6")
     assert b"23 91" in seen, seen
     assert code == 4

@@ -8,11 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, PATIENCE_S, Cluster, kill, restart_node
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, kill, restart_node
+from tests.e2e.cluster.names import IS_FOUNDED, SECOND, THIRD
+from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
-from veil.placement.settings import DEV
+from veil.placement.settings import PRESETS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+
+PRESET = PRESETS["lan" if IS_FOUNDED else "dev"]
 
 SETTLE_S = 3.0
 """Time for a node to do what it must not do."""
@@ -26,7 +30,7 @@ def node_is_ready(cluster: Cluster, name: str) -> bool:
 
 def may_have_lost_its_leases(killed_s: float) -> bool:
     """True if a node that was killed then, and is back now, may have been silent for a lease: its replicas then move."""
-    return time.monotonic() - killed_s > LEASE_S - 2 * DEV.renew_s
+    return time.monotonic() - killed_s > PRESET.lease_s - 2 * PRESET.renew_s
 
 
 def replicas(cluster: Cluster) -> list[str]:
@@ -34,6 +38,7 @@ def replicas(cluster: Cluster) -> list[str]:
     return sorted(container for ids in cluster.all_containers().values() for container in ids)
 
 
+@pytest.mark.permitted(Permission.ASK_FREELY)
 def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """Also when its projection is lost: it is rebuilt from the chain.
 
@@ -69,7 +74,7 @@ def test_a_killed_coordinators_round_ends_with_one_binding(cluster: Cluster, man
     """Every node but the user's own is killed once in the middle of placing; which of them coordinates is not asked."""
     cluster.veil("apply", "-f", str(manifest("raced", replicas=3)))
     starting, killed_s = [], time.monotonic()
-    for name in ("node-2", "node-3"):
+    for name in (SECOND, THIRD):
         time.sleep(0.7)
         kill(cluster, name)
         starting.append(restart_node(cluster, name))

@@ -10,16 +10,18 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
+from tests.e2e.cluster.names import HOME, THIRD
+from tests.e2e.cluster.permissions import Permission
 from tests.integration.gitops.git_servers import Work
 from tests.waiting import eventually
 from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, object_id
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.GIT_FOLDERS, Permission.ASK_FREELY)]
 
 NAMESPACE = "team"
-ACTING = "node-3"
-"""The namespace's first home node. Users ask node-1."""
+ACTING = THIRD
+"""The namespace's first home node. The user asks its own."""
 
 PHASES = ("fetch", "plan", "apply", "removal", "status")
 """In which the acting node is killed: each takes half a minute."""
@@ -96,8 +98,8 @@ def followed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     (tmp_path / "namespace.yaml").write_text(f"{head}Namespace\nmetadata: {{name: {NAMESPACE}}}\nspec:\n  homePeers:{homes}\n")
     cluster.veil("apply", "-f", str(tmp_path / "namespace.yaml"))
     for node in nodes:
-        if node["metadata"]["name"] != "node-1":
-            own = cluster.members["node-1"]["directory"]
+        if node["metadata"]["name"] != HOME:
+            own = cluster.members[HOME]["directory"]
             cluster.veil("rights", "grant", NAMESPACE, node["status"]["operator"], "edit", "request", "--dir", own)
     made = Followed(cluster, Work(tmp_path))
     made.push(a=manifest("a"), b=manifest("b"))
@@ -187,7 +189,7 @@ def test_the_next_home_node_goes_on_where_one_was_killed(followed: Followed, pha
         eventually(lambda: reached("fetch", node, writes), what="the commit is fetched", every_s=0.005)
     eventually(lambda: reached(phase, node, writes), what=f"the phase {phase}", every_s=0.005)
     node.kill()
-    followed.asked = "node-1"
+    followed.asked = HOME
     try:
         followed.applies(commit)
     finally:

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster
-from tests.waiting import eventually
+from tests.waiting import eventually, until
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import Rpc
 from veil.chain.transactions.signer import LocalSigner
@@ -24,7 +24,7 @@ from veil.types import Address, Digest, Shard
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(300)]
 FOREVER = bool(os.environ.get("EVERY_NUMBER"))
 JUNK = Digest(b"junk" * 8)
 
@@ -74,8 +74,7 @@ async def test_a_member_that_takes_numbers_stops_no_shard(
     async with member(cluster, coordinates=coordinates) as chain:
         taking = asyncio.create_task(take_numbers(chain, shard, taken, 0 if coordinates else 0.3))
         try:
-            while len(taken) < 3:
-                await asyncio.sleep(0.1)
+            await until(lambda: len(taken) >= 3)
             before = len(taken)
             await asyncio.to_thread(cluster.veil, "apply", "-f", str(manifest("hindered", replicas=2)))
             wait = ("wait", "workload/hindered", "--for=condition=Available", "--timeout", "250s")

@@ -17,12 +17,11 @@ OTHER = "sha256:" + "77" * 32
 
 @pytest.fixture
 def allow(cluster: Cluster) -> Iterator[Callable[..., Any]]:
-    """`veil policy allow-image` on the first node, as the administrator; every image is allowed again afterwards."""
+    """Yields `veil policy allow-image`; every image is allowed again afterwards."""
     if cluster.runtime != "containerd":
         pytest.skip("plain processes have no images")
-    where = ("--dir", cluster.members["node-1"]["directory"], "--keystore", str(cluster.directory / "admin.key"))
-    yield lambda *arguments: cluster.veil("policy", "allow-image", *arguments, *where)
-    cluster.veil("policy", "allow-image", "--any", *where)
+    yield lambda *arguments: cluster.govern("policy", "allow-image", *arguments)
+    cluster.govern("policy", "allow-image", "--any")
 
 
 def test_an_image_that_the_registry_does_not_allow_runs_nowhere(

@@ -18,7 +18,7 @@ from veil.mesh.blobs import BlobStore
 from veil.types import Digest
 from veil.wire.dealers import decode_epoch
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(480)]
+pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(480)]
 
 CONFIDENTIAL = "  confidential: true"
 

@@ -8,10 +8,17 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster
+from tests.e2e.cluster.names import NODES
+from tests.e2e.cluster.permissions import Permission
 from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180 * SLOWDOWN)]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.timeout(180 * SLOWDOWN),
+    pytest.mark.own_node,
+    pytest.mark.permitted(Permission.ASK_FREELY),
+]
 
 STAYS = 'trap "exit 0" TERM; while :; do sleep 0.2; done'
 KINDS = f"""
@@ -111,7 +118,7 @@ def test_kubernetes_own_kinds_do_what_they_say(cluster: Cluster, tmp_path: Path)
 
     kubectl("rollout", "status", "daemonset/agent", "--timeout", PATIENCE)
     agents = [one["status"]["node"] for one in cluster.get("instances") if one["spec"]["workload"] == "agent"]
-    assert sorted(agents) == ["node-1", "node-2", "node-3"]
+    assert sorted(agents) == sorted(NODES)
 
     kubectl("rollout", "status", "statefulset/db", "--timeout", PATIENCE)
     before = homes()

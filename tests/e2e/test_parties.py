@@ -2,7 +2,7 @@
 
 tests/unit/access has the same for every single question.
 
-One confidential workload runs on node-2. Its home is node-1, where it was applied. Node-3 runs none of it; in a cluster of three
+One confidential workload runs on the second node, and was applied on the first. The third runs none of it; in a cluster of three
 it is in the committee and one of each shard's coordinators, so that it hears whatever a member can.
 """
 
@@ -16,9 +16,11 @@ import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes, unhexed
 from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
+from tests.e2e.cluster.names import HOME, NAMESPACE, SECOND, THIRD
+from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.permitted(Permission.ASK_FREELY)]
 
 TOKEN = b"s3cr3t-okapi"
 MEMORY_BYTES = 61_987_321
@@ -33,7 +35,7 @@ kind: Workload
 metadata: {{name: okapi}}
 spec:
   confidential: true
-  placement: {{nodeSelector: {{kubernetes.io/hostname: node-2}}}}
+  placement: {{nodeSelector: {{kubernetes.io/hostname: {SECOND}}}}}
   template:
     terminationGracePeriodSeconds: 1
     containers:
@@ -54,7 +56,7 @@ CBOR's five bytes are in a gigabyte of keys by chance in 1e9 / 2**40 = 0.1 % of 
 
 @pytest.fixture(scope="module")
 def okapi(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    there = files(cluster, "node-2") | files(cluster, "node-3") | given(cluster)
+    there = files(cluster, SECOND) | files(cluster, THIRD) | given(cluster)
     EARLIER.update({(path, CBOR): data.count(CBOR) for path, data in there.items()})
     path = tmp_path_factory.mktemp("parties") / "okapi.yaml"
     path.write_text(MANIFEST)
@@ -87,15 +89,15 @@ def given(cluster: Cluster) -> dict[Path, bytes]:
 def play_owner(cluster: Cluster) -> None:
     """Sees its node, and the node's machine; not what a namespace of somebody else runs there."""
     (instance,) = [one for one in cluster.get("instances") if one["spec"]["workload"] == "okapi"]
-    assert instance["status"]["node"] == "node-2"
-    assert not {"capacity", "allocatable", "free"} & set(cluster.get("node", "node-2")["status"])
+    assert instance["status"]["node"] == SECOND
+    assert not {"capacity", "allocatable", "free"} & set(cluster.get("node", SECOND)["status"])
 
 
 def play_member(cluster: Cluster) -> None:
-    """Node-3's disk, its API, and everything that anybody was given."""
-    assert hits(files(cluster, "node-3")) == set()
+    """The third node's disk, its API, and everything that anybody was given."""
+    assert hits(files(cluster, THIRD)) == set()
     assert hits(given(cluster)) == set()
-    shown = cluster.veil("get", "workload", "okapi", "-o", "json", at="node-3").stdout.encode()
+    shown = cluster.veil("get", "workload", "okapi", "-o", "json", at=THIRD).stdout.encode()
     assert not any(needle in shown for needle in NEEDLES)
 
 
@@ -108,14 +110,14 @@ def play_candidate(cluster: Cluster) -> None:
 
 def play_winner(cluster: Cluster) -> None:
     """Has it while it runs; what was there is gone when the replica has ended."""
-    assert hits(files(cluster, "node-2")) != set()
+    assert hits(files(cluster, SECOND)) != set()
 
 
 def play_home(cluster: Cluster) -> None:
-    """Node-1 reads its namespace's workload; node-3, which is no home of it, gets no logs."""
+    """The home node reads its namespace's workload; the third node, which is no home of it, gets no logs."""
     assert TOKEN.decode() in cluster.veil("get", "workload", "okapi", "-o", "json").stdout
     (name,) = [one["metadata"]["name"] for one in cluster.get("instances") if one["spec"]["workload"] == "okapi"]
-    assert cluster.veil("logs", name, at="node-3", check=False).returncode != 0
+    assert cluster.veil("logs", name, at=THIRD, check=False).returncode != 0
 
 
 def play_reader_of_the_chain(cluster: Cluster) -> None:
@@ -127,13 +129,13 @@ def play_reader_of_the_chain(cluster: Cluster) -> None:
 
 
 def play_listener(cluster: Cluster) -> None:
-    """Sizes of what node-2 renews: the same for one replica and for three."""
+    """Sizes of what the winner renews: the same for one replica and for three."""
     assert hits(given(cluster)) == set()
 
 
 def play_other_user(cluster: Cluster) -> None:
     """Even where the node's directory lets others in, each file with a secret in it is closed to them."""
-    for name in ("node-1", "node-2"):
+    for name in (HOME, SECOND):
         directory = Path(cluster.members[name]["directory"])
         for path, data in files(cluster, name).items():
             if hits({path: data}):
@@ -143,16 +145,16 @@ def play_other_user(cluster: Cluster) -> None:
 
 
 def play_viewer(cluster: Cluster) -> None:
-    """Node-3 shows the workload while its operator may view it, and has forgotten it afterwards."""
+    """The third node shows the workload while its operator may view it, and has forgotten it afterwards."""
 
     def is_shown() -> bool:
-        return TOKEN in cluster.veil("get", "workload", "okapi", "-o", "json", at="node-3").stdout.encode()
+        return TOKEN in cluster.veil("get", "workload", "okapi", "-o", "json", at=THIRD).stdout.encode()
 
-    (account,) = [node["status"]["operator"] for node in cluster.get("nodes") if node["metadata"]["name"] == "node-3"]
-    owner = ("--dir", cluster.node("node-1")["directory"])
-    cluster.veil("rights", "grant", "default", account, "view", *owner)
+    (account,) = [node["status"]["operator"] for node in cluster.get("nodes") if node["metadata"]["name"] == THIRD]
+    owner = ("--dir", cluster.node(HOME)["directory"])
+    cluster.veil("rights", "grant", NAMESPACE, account, "view", *owner)
     eventually(is_shown, timeout_s=30.0, what="a viewer's node shows the workload")
-    cluster.veil("rights", "revoke", "default", account, "view", *owner)
+    cluster.veil("rights", "revoke", NAMESPACE, account, "view", *owner)
     eventually(lambda: not is_shown(), timeout_s=30.0, what="it shows nothing without the right")
 
 
@@ -192,4 +194,4 @@ def test_a_party_learns_no_more_than_its_row_says(okapi: Cluster, party: str) ->
 def test_what_the_winner_had_leaves_its_files_with_the_replica(okapi: Cluster) -> None:
     """The node runs on; nothing but the capture of this test, which is none of its files, may remember."""
     okapi.veil("delete", "workload", "okapi")
-    eventually(lambda: hits(files(okapi, "node-2")) == set(), timeout_s=30.0, what="the winner's files are rid of it")
+    eventually(lambda: hits(files(okapi, SECOND)) == set(), timeout_s=30.0, what="the winner's files are rid of it")

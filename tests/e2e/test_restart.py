@@ -10,12 +10,12 @@ import pytest
 from tests.e2e.cluster.chain_state import freeze_chain
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import cut_power, processes_of
+from tests.e2e.cluster.names import SECOND
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node]
 
 SPREAD = "  placement:\n    policy: Spread"
-START_TIMEOUT_S = 180.0
 
 
 @contextmanager
@@ -28,7 +28,7 @@ def workload(cluster: Cluster, manifest: Path, name: str) -> Iterator[None]:
 
 
 def start(cluster: Cluster) -> str:
-    return cluster.veil("dev", "start", "--dir", str(cluster.directory), timeout_s=START_TIMEOUT_S).stderr
+    return cluster.dev("start").stderr
 
 
 def comes_back(cluster: Cluster, before: dict[str, set[str]], address: str) -> None:
@@ -42,12 +42,12 @@ def comes_back(cluster: Cluster, before: dict[str, set[str]], address: str) -> N
 def test_a_stopped_cluster_comes_back(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     with workload(cluster, manifest("resting", replicas=3, extra=SPREAD), "resting"):
         before, address = cluster.all_containers(), cluster.status()["chain"]["rpc"]
-        cluster.veil("dev", "stop", "--dir", str(cluster.directory))
+        cluster.dev("stop")
         assert not processes_of(cluster.directory)
         assert str(cluster.directory) not in Path("/proc/self/mountinfo").read_text()
         status = cluster.status()
         assert (status["chain"]["pid"], [node["pids"] for node in status["nodes"]]) == (None, [{}, {}, {}])
-        assert "stopped already" in cluster.veil("dev", "stop", "--dir", str(cluster.directory)).stderr.replace("\n", " ")
+        assert "stopped already" in cluster.dev("stop").stderr.replace("\n", " ")
         start(cluster)
         comes_back(cluster, before, address)
 
@@ -55,9 +55,10 @@ def test_a_stopped_cluster_comes_back(cluster: Cluster, manifest: Callable[..., 
 def test_a_cluster_comes_back_from_a_power_cut(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     with workload(cluster, manifest("lit", replicas=3, extra=SPREAD), "lit"):
         before, address = cluster.all_containers(), cluster.status()["chain"]["rpc"]
-        freeze_chain(cluster.directory)
+        if cluster.chain["kind"] == "anvil":
+            freeze_chain(cluster.directory)
         cut_power(cluster.directory)
-        said = cluster.veil("dev", "start", "node-2", "-o", "json", "--dir", str(cluster.directory), timeout_s=START_TIMEOUT_S)
+        said = cluster.dev("start", SECOND, "-o", "json")
         assert ["node" in node["pids"] for node in json.loads(said.stdout)["nodes"]] == [False, True, False]
         start(cluster)
         comes_back(cluster, before, address)

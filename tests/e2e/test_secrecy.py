@@ -14,6 +14,7 @@ import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.names import SECOND
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
@@ -100,12 +101,12 @@ def test_the_search_finds_a_figure_on_the_chain(tmp_path: Path) -> None:
 
 
 def test_other_nodes_show_no_resources(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    """On node-2, which is no home of the namespace, the workload has no requests."""
+    """On a node that is no home of the namespace, the workload has no requests."""
     cluster.veil("apply", "-f", str(manifest("shown", memory=str(DEMAND_MEMORY_BYTES))))
     try:
         here = cluster.get("workload", "shown")
         assert here["spec"]["template"]["containers"][0]["resources"]["requests"]["memory"]
-        there = eventually(lambda: cluster.veil("get", "workload", "shown", "-o", "json", check=False, at="node-2").stdout)
+        there = eventually(lambda: cluster.veil("get", "workload", "shown", "-o", "json", check=False, at=SECOND).stdout)
         assert str(DEMAND_MEMORY_BYTES) not in there
         assert "requests" not in json.dumps(json.loads(there)["spec"])
     finally:

@@ -5,7 +5,6 @@ import contextlib
 import socket
 import struct
 import threading
-import urllib.request
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -13,12 +12,14 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.debian_image import build
-from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
+from tests.e2e.cluster.names import HOME, NAMESPACE
+from tests.e2e.cluster.sites import ask
 from tests.waiting import eventually
 from veil.config import load_settings
 from veil.node.runtimes import make_image_store
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node]
 
 READERS = """\
 apiVersion: apps/v1
@@ -87,7 +88,7 @@ spec:
 ASK_AT = "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 {0} {1} | tail -1"
 
 ASK = (
-    "address=$(nslookup -type=a {0}.default.veil.internal | grep -A1 Name: | tail -1 | cut -d' ' -f2); "
+    f"address=$(nslookup -type=a {{0}}.{NAMESPACE}.veil.internal | grep -A1 Name: | tail -1 | cut -d' ' -f2); "
     "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 $address {1} | tail -1"
 )
 """Busybox asks for names, but its other programs do not without a libc."""
@@ -108,7 +109,7 @@ def examples(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     yield cluster
     cluster.veil("delete", *files)
     eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
-    home = Path(cluster.members["node-1"]["directory"])
+    home = Path(cluster.members[HOME]["directory"])
     eventually(lambda: not (home / "proxy.pid").exists(), what="haproxy ends with its last site")
 
 
@@ -159,21 +160,13 @@ def test_a_web_page_and_its_database_meet_on_nodes_of_different_organisations(ex
 def test_an_http_route_leads_to_its_service(examples: Cluster, tmp_path: Path) -> None:
     def page() -> str:
         with suppress(OSError):
-            return ask(Path(examples.members["node-1"]["directory"]), "store.example.org")
+            return ask(Path(examples.members[HOME]["directory"]), "store.example.org")
         return ""
 
     (file := tmp_path / "route.yaml").write_text(ROUTE)
     examples.veil("apply", "-f", str(file))
     assert eventually(page, timeout_s=90, what="the route's page") == "stored"
     examples.veil("delete", "-f", str(file))
-
-
-def ask(node: Path, host: str) -> str:
-    """What a client sees who was led to ``node``."""
-    (ports,) = [line for line in (node / "node.env").read_text().splitlines() if line.startswith("VEIL_SITE_PORTS=")]
-    request = urllib.request.Request(f"http://127.0.0.1:{ports.partition('=')[2].split(',')[0]}/", headers={"Host": host})
-    with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
-        return str(answer.read().decode().strip())
 
 
 async def load(cluster: Cluster, archive: Path, *names: str) -> None:

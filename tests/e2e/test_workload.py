@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.names import HOME, IS_FOUNDED
 from tests.waiting import eventually
 from veil.runtime.daemon import available
 
@@ -40,6 +41,7 @@ def test_hello_runs_and_goes(cluster: Cluster) -> None:
     assert sum(len(ids) for ids in running.values()) == replicas
     by_node = {name: sum(one["status"]["node"] == name for one in instances) for name in running}
     assert by_node == {name: len(ids) for name, ids in running.items()}, "the runtimes and the API disagree"
+    assert not (IS_FOUNDED and running[HOME]), "in a founded cluster these tests are guests"
 
     assert "hello" in eventually(lambda: cluster.veil("logs", "workload/hello", "--tail", "2").stdout, what="a log line")
     assert "unchanged" in cluster.veil("apply", "-f", hello).stdout
@@ -174,6 +176,7 @@ def ranks(cluster: Cluster) -> list[dict[str, Any]]:
     return [one.get("status", {}) for one in cluster.get("instances") if one["spec"]["workload"] == "ranks"]
 
 
+@pytest.mark.own_node
 def test_a_group_starts_whole_or_not_at_all(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     cluster.veil("apply", "-f", str(manifest("ranks", replicas=4, extra=ONE_ON_EACH_NODE)))
 

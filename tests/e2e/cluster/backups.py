@@ -1,4 +1,4 @@
-"""A StatefulSet with copies, and a Secret that sends them to the folder that `veil dev up` gives to all of its nodes."""
+"""A StatefulSet with copies, and a Secret that sends them to a folder that all nodes share."""
 
 from tests.e2e.cluster.dev_cluster import Cluster
 

@@ -3,10 +3,14 @@
 import functools
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +27,9 @@ PATIENCE_S = 90 * SLOWDOWN
 PATIENCE = f"{PATIENCE_S}s"
 """The same for `--timeout`."""
 
+UP_S = 400.0
+"""How long a cluster may take to start. A founded one makes its keys first."""
+
 LEASE_S = 20.0
 """Of the preset `dev`, in all releases: a replica whose node is away for so long is placed anew."""
 
@@ -35,6 +42,8 @@ class Cluster:
         self.directory = directory
         self.runtime = runtime
         self.source = source
+        self.namespace = ""
+        """The user's, which other nodes' kubeconfigs do not name; empty for `default`."""
 
     def veil(
         self, *arguments: str, check: bool = True, timeout_s: float = 120.0, at: str = ""
@@ -43,6 +52,8 @@ class Cluster:
         config = Path(self.members[at]["directory"]) / "api" / "kubeconfig" if at else self.directory / "kubeconfig"
         environment = {**os.environ, "VEIL_KUBECONFIG": str(config), "NO_COLOR": "1", "PYTHONPATH": str(self.source)}
         environment["PATH"] += f"{os.pathsep}{ROOT / '.setup' / 'cosign' / 'bin'}"
+        if at and self.namespace and arguments[0] in ("get", "logs") and "-n" not in arguments:
+            arguments += ("-n", self.namespace)
         done = subprocess.run(
             [sys.executable, "-m", "veil", *arguments],
             capture_output=True,
@@ -54,6 +65,19 @@ class Cluster:
         if check and done.returncode != 0:
             pytest.fail(f"veil {' '.join(arguments)} ended with {done.returncode}\n{done.stdout}\n{done.stderr}")
         return done
+
+    def dev(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Runs `veil dev` on this cluster. `up` and `start` return when their nodes accept work."""
+        return self.veil("dev", *arguments, "--dir", str(self.directory), timeout_s=UP_S)
+
+    def govern(self, *arguments: str) -> None:
+        """Runs an administrative command: as the administrator, or as a vote of two founders."""
+        first, second, *_ = (node["directory"] for node in self.members.values())
+        if (key := self.directory / "admin.key").exists():
+            self.veil(*arguments, "--dir", first, "--keystore", str(key))
+        else:
+            assert "1 of 2 votes" in self.veil(*arguments, "--dir", first).stdout
+            self.veil(*arguments, "--dir", second)
 
     def get(self, kind: str, *name: str) -> Any:
         """`veil get -o json`: one object, or the items of a list."""
@@ -72,6 +96,11 @@ class Cluster:
     def members(self) -> dict[str, dict[str, Any]]:
         """What each node keeps: its directory, its operator, its runtime."""
         return {node["name"]: {key: node[key] for key in ("directory", "operator", "runtime")} for node in self.status()["nodes"]}
+
+    @functools.cached_property
+    def owner(self) -> str:
+        """The account that owns the user's namespace."""
+        return str(self.get("namespace", self.namespace or "default")["status"]["owner"])
 
     def explained(self) -> str:
         """For the reader of a failed test: what there is, why it runs or not, and the last that each node logged."""
@@ -134,6 +163,18 @@ class Cluster:
         command = ["ctr", "-a", node["runtime"]["socket"], "-n", node["runtime"]["namespace"], "tasks", "ls"]
         lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[1:]
         return {line.split()[0]: int(line.split()[1]) for line in lines}
+
+
+@contextmanager
+def new_cluster(*options: str) -> Iterator[Cluster]:
+    """Yields a cluster that accepts work, in a short directory, and takes it down whatever happens."""
+    cluster = Cluster(Path(tempfile.mkdtemp(prefix="veil-e2e-")) / "c", chosen_runtime())
+    try:
+        cluster.dev("up", "--runtime", cluster.runtime, *options)
+        yield cluster
+    finally:
+        cluster.dev("down")
+        shutil.rmtree(cluster.directory.parent, ignore_errors=True)
 
 
 def restart_node(cluster: Cluster, name: str) -> subprocess.Popen[bytes]:

@@ -8,11 +8,16 @@ import pytest
 
 from tests.e2e.cluster.backups import NOTES, backup_secret
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.permissions import Permission
 from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
 from veil.store.backup_records import rules_name, state_name
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300 * SLOWDOWN)]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.timeout(300 * SLOWDOWN),
+    pytest.mark.permitted(Permission.ASK_FREELY, Permission.BACKUP_FOLDER),
+]
 
 CLAIM = "pvc/data-notes-0"
 

@@ -7,11 +7,12 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.permissions import Permission
 from tests.integration.signatures.signing import ISSUER, SigningSite, signing_site
 from tests.waiting import eventually
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.LOCAL_REGISTRY)]
 ANN = "ann@example.org"
 
 
@@ -20,15 +21,14 @@ def site(cluster: Cluster, tmp_path: Path) -> Iterator[SigningSite]:
     """The cluster trusts Ann at this site's sigstore, and needs no signature afterwards."""
     if cluster.runtime != "containerd":
         pytest.skip("plain processes have no images")
-    where = ("--dir", cluster.members["node-1"]["directory"], "--keystore", str(cluster.directory / "admin.key"))
     with signing_site(tmp_path) as one:
         identity = ("--issuer", ISSUER, "--subject", ANN, "--trusted-root", str(one.trusted_root()))
-        cluster.veil("policy", "trust-signer", "ann", *identity, *where)
+        cluster.govern("policy", "trust-signer", "ann", *identity)
         try:
             eventually(lambda: all(signers(cluster, node) == ["ann"] for node in cluster.members), what="all nodes know Ann")
             yield one
         finally:
-            cluster.veil("policy", "trust-signer", "ann", "--remove", "--any", *where)
+            cluster.govern("policy", "trust-signer", "ann", "--remove", "--any")
             eventually(lambda: not any(signers(cluster, node) for node in cluster.members), what="no node requires a signer")
 
 

@@ -11,17 +11,18 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
+from tests.e2e.cluster.names import HOME, NAMESPACE, SECOND, THIRD
 from tests.waiting import eventually
 from veil.runtime.images.busybox import busybox_layer, write_image
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600), pytest.mark.own_node]
 
 STUDY = ROOT / "manifests" / "study.yaml"
 PROGRAM = (ROOT / "manifests" / "study" / "count.sh").read_bytes()
 DATASET = "heart-2026"
 IMAGE, CHANGED_IMAGE = "registry.example/heart/count:1", "registry.example/heart/count:2"
-AGES = {"node-1": (70,), "node-2": (40, 66, 80), "node-3": (20, 30, 68, 76, 90)}
-LAST = "node-3"
+AGES = {HOME: (70,), SECOND: (40, 66, 80), THIRD: (20, 30, 68, 76, 90)}
+LAST = THIRD
 PATIENCE_S = 180
 
 BYSTANDER = """\
@@ -39,7 +40,7 @@ spec:
   template:
     metadata: {labels: {app: bystander}}
     spec:
-      nodeSelector: {kubernetes.io/hostname: node-1}
+      nodeSelector: {kubernetes.io/hostname: HOME}
       terminationGracePeriodSeconds: 0
       containers:
         - name: page
@@ -53,7 +54,7 @@ class Study:
 
     def __init__(self, cluster: Cluster, folder: Path) -> None:
         self.cluster, self.folder = cluster, folder
-        self.owner: str = cluster.get("namespace", "default")["status"]["owner"]
+        self.owner: str = cluster.get("namespace", NAMESPACE)["status"]["owner"]
 
     def at(self, site: str, *arguments: str) -> str:
         return self.cluster.veil(*arguments, "--dir", self.cluster.members[site]["directory"]).stdout
@@ -75,7 +76,7 @@ class Study:
         data.mkdir()
         (data / "patients.csv").write_text("".join(f"patient {number},{age}\n" for number, age in enumerate(AGES[site])))
         rules = {"path": str(data), "contact": f"data@{site}.example", "owners": owners, "images": images}
-        rules |= {"connectTo": ["default/collector"], "allow": ["exec"]}
+        rules |= {"connectTo": [f"{NAMESPACE}/collector"], "allow": ["exec"]}
         self.rules_file(site).write_text(json.dumps({"datasets": {DATASET: rules}}))
 
     def running(self, workload: str, node: str = "") -> list[str]:
@@ -85,9 +86,9 @@ class Study:
 
     def on_first_node(self, workload: str, count: int) -> list[str]:
         def all_of_them() -> list[str]:
-            return found if len(found := self.running(workload, "node-1")) == count else []
+            return found if len(found := self.running(workload, HOME)) == count else []
 
-        return list(eventually(all_of_them, timeout_s=PATIENCE_S, what=f"{workload} runs on node-1"))
+        return list(eventually(all_of_them, timeout_s=PATIENCE_S, what=f"{workload} runs on {HOME}"))
 
     def expect_results(self, from_age: int, *sites: str) -> None:
         (collector,) = eventually(lambda: self.running("collector"), timeout_s=PATIENCE_S, what="the collector runs")
@@ -144,10 +145,10 @@ def test_three_sites_compute_on_their_own_data_and_run_only_what_they_have_appro
     digest, changed = study.load(IMAGE, PROGRAM), study.load(CHANGED_IMAGE, PROGRAM.replace(b"from_age=65", b"from_age=75"))
     for site in AGES:
         study.offer(site, *(([], [digest]) if site == LAST else ([study.owner], [digest, changed])))
-    (tmp_path / "bystander.yaml").write_text(BYSTANDER)
+    (tmp_path / "bystander.yaml").write_text(BYSTANDER.replace("HOME", HOME))
     cluster.veil("apply", "-f", str(STUDY), "-f", str(tmp_path / "bystander.yaml"))
 
-    study.expect_results(65, "node-1", "node-2")
+    study.expect_results(65, HOME, SECOND)
     refused, whom, command = study.notes("count", "OwnerNotApproved")
     assert refused == f"{LAST} has not approved the owner {study.owner} for {DATASET}"
     assert whom == f"ask the operator of {LAST}, {cluster.members[LAST]['operator']}: data@{LAST}.example"
@@ -158,19 +159,19 @@ def test_three_sites_compute_on_their_own_data_and_run_only_what_they_have_appro
     (tmp_path / "recount.yaml").write_text(recount)
     cluster.veil("apply", "-f", str(tmp_path / "recount.yaml"))
     nothing_else_leaves(study)
-    study.expect_results(75, "node-1", "node-2")
+    study.expect_results(75, HOME, SECOND)
     assert study.notes("recount", "ImageNotApproved")[:2] == [
         f"{LAST} has not approved the image {CHANGED_IMAGE} for {DATASET}",
         whom,
     ]
     assert changed in study.at(LAST, "dataset", "list")
-    assert "default/recount" not in study.at(LAST, "dataset", "record")
+    assert f"{NAMESPACE}/recount" not in study.at(LAST, "dataset", "record")
     study.at(LAST, "dataset", "approve", DATASET, f"{CHANGED_IMAGE}@{changed}")
     study.expect_results(75, *AGES)
 
     for site in AGES:
         runs = [part for part in study.at(site, "dataset", "record").split("\n\n") if "A program started on the data" in part]
-        for facts in (("default/count", digest), ("default/recount", changed)):
+        for facts in ((f"{NAMESPACE}/count", digest), (f"{NAMESPACE}/recount", changed)):
             assert any(all(fact.lower() in run.lower() for fact in (*facts, study.owner)) for run in runs), (site, runs)
     assert not any(DATASET.encode().hex() in entry["data"] for entry in cluster.logs()), "the chain has only a digest"
 

@@ -6,9 +6,10 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.names import HOME, SECOND, THIRD
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node]
 
 SITE = """\
 apiVersion: apps/v1
@@ -46,7 +47,7 @@ apiVersion: v1
 kind: Pod
 metadata: {name: visitor}
 spec:
-  nodeSelector: {kubernetes.io/hostname: node-1}
+  nodeSelector: {kubernetes.io/hostname: HOME}
   terminationGracePeriodSeconds: 0
   containers:
     - name: visitor
@@ -70,12 +71,12 @@ def test_a_site_survives_an_organisation_that_leaves(cluster: Cluster, tmp_path:
     def visits() -> list[str]:
         return cluster.veil("logs", "workload/visitor", check=False).stdout.splitlines()
 
-    (file := tmp_path / "site.yaml").write_text(SITE)
+    (file := tmp_path / "site.yaml").write_text(SITE.replace("HOME", HOME))
     assert "warning" not in cluster.veil("apply", "-f", str(file)).stderr
     eventually(lambda: ready_by_node(cluster).total() == 3, timeout_s=90, what="three replicas are ready")
-    assert ready_by_node(cluster) == {"node-1": 1, "node-2": 1, "node-3": 1}
+    assert ready_by_node(cluster) == {HOME: 1, SECOND: 1, THIRD: 1}
     eventually(visits, timeout_s=60, what="the visitor reaches the site")
-    leaving = ("node-2", "--dir", cluster.members["node-2"]["directory"])
+    leaving = (SECOND, "--dir", cluster.members[SECOND]["directory"])
     try:
         cluster.veil("node", "drain", *leaving, "--timeout", PATIENCE)
         eventually(lambda: ready_by_node(cluster).total() == 3, timeout_s=90, what="three replicas are ready again")
@@ -83,8 +84,8 @@ def test_a_site_survives_an_organisation_that_leaves(cluster: Cluster, tmp_path:
         eventually(lambda: len(visits()) > before + 5, timeout_s=60, what="the visitor goes on")
     finally:
         cluster.veil("node", "uncordon", *leaving)
-    assert (sorted(after), sorted(after.values())) == (["node-1", "node-3"], [1, 2])
+    assert (set(after), sorted(after.values())) == ({HOME, THIRD}, [1, 2])
     assert set(visits()) == {"ok"}
-    eventually(lambda: cluster.get("node", "node-2")["status"]["phase"] == "Active", what="node-2 takes replicas again")
+    eventually(lambda: cluster.get("node", SECOND)["status"]["phase"] == "Active", what=f"{SECOND} takes replicas again")
     cluster.veil("delete", "-f", str(file))
     eventually(lambda: not any(cluster.all_containers().values()), timeout_s=60, what="no container left")

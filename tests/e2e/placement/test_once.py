@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
+from tests.e2e.cluster.names import NAMESPACE
 from veil.client.api import ApiClient
 from veil.client.kinds import PODS, Obj
 from veil.client.kubeconfig import load
@@ -78,15 +79,15 @@ async def until(changes: AsyncIterator[Any], is_so: Callable[[Obj], object]) -> 
 async def test_it_gets_its_fields_restarts_afresh_and_ends_in_the_time_that_its_deletion_gives(cluster: Cluster) -> None:
     if cluster.runtime == "process":
         pytest.skip("plain processes have no volumes")
-    path = f"namespaces/default/pods/{NAME}"
+    path = f"namespaces/{NAMESPACE}/pods/{NAME}"
     async with ApiClient(load(cluster.directory / "kubeconfig")) as api, asyncio.timeout(4 * PATIENCE_S):
-        await api.create(PODS, {"metadata": {"name": NAME, "annotations": {"a": "b"}}, "spec": SPEC}, "default")
-        async with aclosing(api.watch(PODS, "default", labels=f"veil.dev/workload={NAME}")) as changes:
+        await api.create(PODS, {"metadata": {"name": NAME, "annotations": {"a": "b"}}, "spec": SPEC}, NAMESPACE)
+        async with aclosing(api.watch(PODS, NAMESPACE, labels=f"veil.dev/workload={NAME}")) as changes:
             pod = await until(changes, lambda pod: main_of(pod).get("ready"))
             said = pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"]
             assert said == f"inner inner {NAME} xy 444 555 kept 1 17\n"
             assert (main_of(pod)["restartCount"], main_of(pod)["lastState"]["terminated"]["message"]) == (1, "broken")
-            assert b"stale" not in b"".join([piece async for piece in api.logs(PODS, NAME, "default")])
+            assert b"stale" not in b"".join([piece async for piece in api.logs(PODS, NAME, NAMESPACE)])
             used = await api.send(Call(method="GET", path=f"/apis/metrics.k8s.io/v1beta1/{path}"))
             assert (used["metadata"]["name"], used["containers"][0]["name"]) == (NAME, "main")
 

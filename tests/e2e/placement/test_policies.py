@@ -6,10 +6,12 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 import yaml
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.full_rounds import is_checked, place_until
+from tests.e2e.cluster.names import HOME
 from tests.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
@@ -26,6 +28,7 @@ def with_placement(path: Path, **placement: object) -> str:
     return str(path)
 
 
+@pytest.mark.own_node
 def test_replicas_that_are_kept_apart_are_on_three_nodes(cluster: Cluster) -> None:
     file = str(ROOT / "manifests" / "spread.yaml")
     cluster.veil("apply", "-f", file)
@@ -34,6 +37,7 @@ def test_replicas_that_are_kept_apart_are_on_three_nodes(cluster: Cluster) -> No
     cluster.veil("delete", "-f", file)
 
 
+@pytest.mark.own_node
 def test_a_fourth_replica_finds_no_node_of_its_own(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     file = with_placement(manifest("four", replicas=4), antiAffinity=True)
     cluster.veil("apply", "-f", file)
@@ -52,8 +56,9 @@ def test_decisions_are_checked_by_more_members_than_needed(cluster: Cluster, man
     cluster.veil("delete", "workload", "checked")
 
 
+@pytest.mark.plain
 def test_a_profile_that_the_epoch_has_no_circuits_of_places_nothing(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    node = cluster.members["node-1"]["directory"]
+    node = cluster.members[HOME]["directory"]
     admin = str(cluster.directory / "admin.key")
 
     def policy(*arguments: str) -> str:
@@ -88,6 +93,7 @@ def trials(cluster: Cluster, node: str) -> list[str]:
     return [name for name in cluster.veil("get", "workloads,instances", "-o", "name", at=node).stdout.split() if "/fits-" in name]
 
 
+@pytest.mark.own_node
 def test_questions_are_counted_and_start_nothing(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     files = [
         manifest("small", replicas=2),

@@ -8,12 +8,14 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
+from tests.e2e.cluster.names import NAMESPACE, SECOND, THIRD
+from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 from veil.client.api import ApiClient
 from veil.client.kinds import JOBS, PODS, Obj
 from veil.client.kubeconfig import load
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.ASK_FREELY)]
 
 WORK = {"name": "work", "persistentVolumeClaim": {"claimName": "pooled"}}
 LABELS = {"app": "pooled"}
@@ -39,7 +41,7 @@ def pod_spec(**scripts: str) -> Obj:
 
 
 async def until_ended(api: ApiClient, container: str) -> Obj:
-    async with asyncio.timeout(4 * PATIENCE_S), aclosing(api.watch(PODS, "default", labels="app=pooled")) as changes:
+    async with asyncio.timeout(4 * PATIENCE_S), aclosing(api.watch(PODS, NAMESPACE, labels="app=pooled")) as changes:
         async for change in changes:
             states = {one["name"]: one["state"] for one in change.object.get("status", {}).get("containerStatuses", ())}
             if "terminated" in states.get(container, ()) and not any("waiting" in one for one in states.values()):
@@ -56,21 +58,21 @@ async def test_a_pod_and_a_job_share_a_slot_and_a_claim(cluster: Cluster, tmp_pa
     async with ApiClient(load(cluster.directory / "kubeconfig")) as api:
         spec = pod_spec(main="echo $WORD > /work/word; echo result > /own/result", beside="sleep 600")
         pod = {"metadata": {"generateName": "pooled-", "labels": LABELS}, "spec": spec | {"terminationGracePeriodSeconds": 0}}
-        name = (await api.create(PODS, pod, "default"))["metadata"]["name"]
+        name = (await api.create(PODS, pod, NAMESPACE))["metadata"]["name"]
         assert (await until_ended(api, "main"))["status"]["phase"] == "Running"
         assert cluster.veil("exec", name, "-c", "beside", "--", "cat", "/own/result").stdout == "result\n"
 
         template = {"metadata": {"labels": LABELS}, "spec": pod_spec(reader="cat /work/word")}
-        await api.create(JOBS, {"metadata": {"name": "pooled-job"}, "spec": {"template": template}}, "default")
+        await api.create(JOBS, {"metadata": {"name": "pooled-job"}, "spec": {"template": template}}, NAMESPACE)
         reader = (await until_ended(api, "reader"))["metadata"]["name"]
         cluster.veil("wait", "job/pooled-job", "--for", "condition=Complete")
-        assert b"".join([piece async for piece in api.logs(PODS, reader, "default", follow=True)]) == b"sesame\n"
+        assert b"".join([piece async for piece in api.logs(PODS, reader, NAMESPACE, follow=True)]) == b"sesame\n"
 
         instances = [one for one in cluster.get("instances") if one["spec"]["workload"].startswith("pooled")]
         assert (len(instances), len({one["status"]["placement"]["leaf"] for one in instances})) == (3, 1)
-        assert "pooled-" not in cluster.veil("get", "workloads", at="node-2").stdout
-        await api.delete(JOBS, "pooled-job", "default")
-        await api.delete(PODS, name, "default")
+        assert "pooled-" not in cluster.veil("get", "workloads", at=SECOND).stdout
+        await api.delete(JOBS, "pooled-job", NAMESPACE)
+        await api.delete(PODS, name, NAMESPACE)
     cluster.veil("delete", "-f", str(file))
     eventually(lambda: not any("beside" in id for ids in cluster.all_containers().values() for id in ids), what="no container")
     eventually(lambda: "pooled" not in cluster.veil("get", "instances").stdout, what="the slot's end")
@@ -87,7 +89,7 @@ async def test_a_slot_leaves_an_organisation_that_is_taken_off_the_list(cluster:
         statuses = [instance.get("status", {}) for instance in listed if instance["spec"]["workload"] == workload]
         return [(status.get("node", ""), status.get("phase", "")) for status in statuses]
 
-    for node in ("node-2", "node-3"):
+    for node in (SECOND, THIRD):
         listed = {"organisations": [cluster.node(node)["operator"]]}
         namespace = head | {"kind": "Namespace", "metadata": {"name": "listed"}, "spec": listed}
         file.write_text("\n---\n".join(map(json.dumps, (namespace, pool))))
@@ -96,6 +98,6 @@ async def test_a_slot_leaves_an_organisation_that_is_taken_off_the_list(cluster:
             await api.create(PODS, {"metadata": {"name": f"for-{node}"}, "spec": task}, "listed")
         eventually(lambda node=node: shown(f"for-{node}") == [(node, "Succeeded")], what=f"a task on {node}")
         assert shown("listed") == [(node, "Running")]
-    cluster.veil("delete", "workloads", "for-node-2", "for-node-3", "listed", "-n", "listed")
+    cluster.veil("delete", "workloads", f"for-{SECOND}", f"for-{THIRD}", "listed", "-n", "listed")
     eventually(lambda: not shown("listed"), what="the slot's end")
     cluster.veil("delete", "namespace", "listed")

@@ -10,6 +10,7 @@ import pytest
 
 from tests.e2e.cluster.backups import backup_secret
 from tests.e2e.cluster.dev_cluster import Cluster, kill
+from tests.e2e.cluster.permissions import Permission
 from tests.e2e.data.steps.clients import HELM
 from tests.e2e.data.steps.manifests import BACKUP_SECRET
 from tests.e2e.data.steps.model import KINDS, RESTART
@@ -35,7 +36,11 @@ _RECORDS = {
 }
 """The node would delete these ConfigMaps ten minutes later."""
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(40 * LEGS * LEG_STEPS)]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.timeout(40 * LEGS * LEG_STEPS),
+    pytest.mark.permitted(Permission.ASK_FREELY, Permission.BACKUP_FOLDER, Permission.GIT_FOLDERS),
+]
 
 
 @pytest.fixture
