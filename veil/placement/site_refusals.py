@@ -18,8 +18,11 @@ from veil.wire.steering import is_at
 KEPT_ROUNDS = 3
 """For how many lengths of a round a refusal counts: one that the node remembers it, and two for the attempt that follows."""
 
-HASTE_PAUSES = 2
-"""A node's pending check restarts a workload's back-off once in so many of the longest pauses: each attempt costs decisions."""
+CHECK_PAUSES = (1, 4, 16)
+"""After so many of the shortest pauses a node that is still checking its rules is asked again, whatever the replica owes."""
+
+CHECKS_KEPT_PAUSES = 24
+"""A node brings about those attempts once in so many of the longest pauses, because each costs decisions."""
 
 _Template = tuple[ObjectId, Generation]
 
@@ -36,22 +39,30 @@ class SiteRefusals:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._heard: dict[tuple[_Template, PeerId], _HeardRefusal] = {}
-        self._hastened_until_s: dict[_Template, float] = {}
+        self._asked_again_s: dict[tuple[_Template, PeerId], list[float]] = {}
+        """When a node's pending check has brought an attempt forward."""
 
-    def answered(self, opened: Open, peer: PeerId, reason: str = "") -> bool:
-        """Notes a node's answer to an offer; ``reason`` is empty for an acceptance. True if the next attempt should come soon."""
+    def answered(self, opened: Open, peer: PeerId, reason: str = "") -> None:
+        """Notes a node's answer to an offer; ``reason`` is empty for an acceptance."""
         now, settings = self.local.now(), self.local.settings
         template = ObjectId(opened.object_id), Generation(opened.generation)
         self._heard = {key: one for key, one in self._heard.items() if now < one.until_s and key != (template, peer)}
-        self._hastened_until_s = {key: until_s for key, until_s in self._hastened_until_s.items() if now < until_s}
-        refusal = read_refusal(reason)
-        if refusal is None or peer not in opened.candidates:
-            return False
-        self._heard[template, peer] = _HeardRefusal(refusal, now + KEPT_ROUNDS * settings.round_s)
-        if refusal.rule is not SiteRule.RULES_PENDING or template in self._hastened_until_s:
-            return False
-        self._hastened_until_s[template] = now + HASTE_PAUSES * settings.backoff_max_s
-        return True
+        if (refusal := read_refusal(reason)) is not None and peer in opened.candidates:
+            self._heard[template, peer] = _HeardRefusal(refusal, now + KEPT_ROUNDS * settings.round_s)
+
+    def next_check_s(self, object_id: ObjectId, generation: Generation) -> float:
+        """Returns when to ask the nodes again that are still checking the template, and counts that; infinity if none is."""
+        now, settings, due_s = self.local.now(), self.local.settings, float("inf")
+        oldest_s = now - CHECKS_KEPT_PAUSES * settings.waiting_max_s
+        self._asked_again_s = {key: times for key, times in self._asked_again_s.items() if times[0] > oldest_s}
+        for key, heard in self._heard.items():
+            is_checking = (
+                key[0] == (object_id, generation) and heard.refusal.rule is SiteRule.RULES_PENDING and now < heard.until_s
+            )
+            if is_checking and len(times := self._asked_again_s.setdefault(key, [])) < len(CHECK_PAUSES):
+                due_s = min(due_s, now + CHECK_PAUSES[len(times)] * settings.backoff_min_s)
+                times.append(now)
+        return due_s
 
     def told(self, found: Anchored, replica: int) -> tuple[str, str] | None:
         """Returns the reason and the message for a replica that has found no node; None if no node's rules stand in its way.

@@ -229,10 +229,10 @@ class Backlog:
         if entry.setting is not None and entry.setting != setting:
             entry.attempts, entry.due_s, entry.setting = 0, self.local.now(), None
 
-    def hasten(self, object_id: ObjectId, generation: Generation) -> None:
-        """Lets the template's next back-off be the shortest."""
+    def hasten(self, object_id: ObjectId, generation: Generation, due_s: float) -> None:
+        """Lets the template's next attempt begin by ``due_s``. Its decisions add to what the replicas owe."""
         for entry in self.of_template(object_id, generation):
-            entry.attempts = 0
+            entry.due_s = min(entry.due_s, due_s)
 
     def begin_anew(self, entry: BacklogEntry, progress: PlacementProgress) -> None:
         """Forgets what the decisions about a replica came to, because the places that they found are given back."""

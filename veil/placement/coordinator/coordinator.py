@@ -45,7 +45,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.site_refusals import SiteRefusals
 from veil.placement.trials import TrialAnswers
 from veil.placement.turns import Turns
-from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard, namespace_of
+from veil.types import ObjectId, PeerId, ReplicaKey, RoundId, Shard, namespace_of
 from veil.wire.objects import DemandEnvelope
 from veil.wire.placement.admission import RoundAdmission
 from veil.wire.placement.groups import PlacesHeld
@@ -253,8 +253,7 @@ class Coordinator:
         """Takes a node's refusal of an offer or, later, of the binding itself."""
         round = self._rounds.get(RoundId(decline.round))
         if round:
-            if self._sites.answered(round.open, signer, decline.reason):
-                self.backlog.hasten(ObjectId(round.open.object_id), Generation(round.open.generation))
+            self._sites.answered(round.open, signer, decline.reason)
             return round.on_decline(signer, decline, signed) + self._after(round)
         self.takeovers.on_decline(signer, decline)
         for key in self.leases.refused(signer, decline) if decline.reason == reasons.RELEASED else ():
@@ -638,10 +637,12 @@ class Coordinator:
             reason, message = NO_ROOM_APART
         if reason in NO_ROOM and (found := anchored(self.local.view, group[0].wanted.object_id)) is not None:
             reason, message = self._sites.told(found, group[0].wanted.replica) or (reason, message)
-        if (effects := self.groups.postpone(group, reason, message)) is not None:
-            return effects
-        (self.backlog.wait_for_room if no_room else self.backlog.later)(group, self._setting(group[0].wanted.key))
-        return self._show_all(group, reason, message)
+        key = group[0].wanted.key
+        if (effects := self.groups.postpone(group, reason, message)) is None:
+            (self.backlog.wait_for_room if no_room else self.backlog.later)(group, self._setting(key))
+            effects = self._show_all(group, reason, message)
+        self.backlog.hasten(key.object_id, key.generation, self._sites.next_check_s(key.object_id, key.generation))
+        return effects
 
     def _setting(self, key: ReplicaKey) -> tuple[object, ...]:
         """Returns what the outcome of an attempt depends on, beside capacities: when it changes, trying again makes sense."""

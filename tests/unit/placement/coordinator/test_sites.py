@@ -181,6 +181,19 @@ def test_a_pending_check_is_asked_again_soon_also_after_a_long_wait(world_of):
     assert world.placed(5) == [0, 0, 1, 0, 0]
 
 
+def test_a_pending_check_is_asked_again_although_the_replica_has_spent_its_credit(world_of):
+    """Outside the preset `dev`, a few attempts use up the credit of hours."""
+    hourly = replace(SETTINGS, backoff_min_s=1.0, waiting_max_s=3600.0)
+    world = world_of(study(3), THREE, refusing={3: NOT_APPROVED}, settings=hourly)
+    world.wait(150)
+    world.refusing[3] = SiteRefusal(SiteRule.RULES_PENDING)
+    world.publish()
+    world.wait(3)
+    assert (sum(world.held), world.waiting) == (2, {"RulesPending"})
+    world.refusing.clear()
+    assert sum(world.placed(20)) == 3
+
+
 def test_rules_are_checked_before_the_exact_room(world_of):
     world = world_of(study(1), {2: [OWNER]}, refusing={2: NOT_APPROVED})
     world.nodes[2].capacity.reserve = lambda *_: False

@@ -4,6 +4,7 @@ Each decision that does not place a replica is paid off in a fixed time, and the
 ``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. The timer leaves some for news of room.
 
 The first search comes on top. So does one attempt whenever the replica's eligible nodes change, if they are at most 64.
+So do three for a node that is still checking its rules (:mod:`veil.placement.site_refusals`).
 """
 
 from dataclasses import dataclass
