@@ -19,8 +19,8 @@ import pytest
 from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
-from tests.waiting import ENOUGH_S, eventually
 from tests.e2e.cluster.names import NAMESPACE
+from tests.waiting import ENOUGH_S, eventually
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect

@@ -15,6 +15,7 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, new_cluster
+from tests.e2e.cluster.names import KIND
 from veil.chain.contract import Contract
 from veil.chain.endpoints.failover import Endpoints
 from veil.config import load_settings, settings_by_variable
@@ -22,20 +23,48 @@ from veil.wire.policy import read_policy
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.timeout(300)]
 
-DIFFERENCES = {}
+REASONS = {
+    "one dealer makes weak keys for few nodes, in seconds instead of minutes": """
+        keys.parameters keys.floodingBits keys.class keys.circuits keys.maxDecryptions keys.decisionsAllowed keys.madeBy
+        keys.trust keys.organisationsToDecrypt keys.dealers keys.runs keys.keptRun keys.block keys.blockHash""",
+    "one person rotates the keys, and asks no node for consent": "VEIL_KEY_EPOCHS renewal.reason",
+    "one administrator's key changes everything at once, without votes or delays": """
+        registry.council registry.roles registry.timelock registry.timelockRoles registry.delaySeconds registry.codeOfThisRelease
+        policy.notice_s""",
+    "there are no organisations: any account may register, and all nodes write one namespace": """
+        registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname""",
+    "the nodes hide nothing from each other, so no limit on asking applies": "label.veil.dev/ask-freely veil/node/offers.py:1",
+    "a person watches, so leases, pauses and an autoscaler's looks are short": """
+        VEIL_PRESET veil/config.py:1 veil/dev/settings.py:1 veil/placement/settings.py:1 veil/node/parts/cluster_state.py:1
+        veil/node/scaling/autoscalers.py:1""",
+    "no owner keeps the rest of the processors, so containers may exceed their node's share": "veil/node/runtimes.py:1",
+    "examples publish ports on whichever node they run": """
+        VEIL_HOST_PORTS label.veil.dev/host-port.80 label.veil.dev/host-port.443 label.veil.dev/host-port.1024-65535""",
+    "the user's own folders and servers are open": "VEIL_GIT_PATHS VEIL_GIT_HOSTS VEIL_REGISTRY_HOSTS VEIL_BACKUP_FOLDERS",
+    "the demo also runs on kernels without user namespaces for containers": "VEIL_STRANGERS_AS_ROOT",
+    "hundreds of nodes share one address, at free ports": "VEIL_LIBP2P_LISTEN VEIL_LIBP2P_ANNOUNCE VEIL_SERVICES_LISTEN",
+    "a node refuses the key of one of its many neighbours": "VEIL_NODE_PEERID",
+    "anvil needs no Go, and goes on while a node is off": "chain.kind policy.finality VEIL_FINALITY" if KIND == "members" else "",
+}
+"""Says why a plain cluster differs, and in what. FILE:N is code that names the preset `dev` N times."""
 
-OF_EACH_CLUSTER = {}
+OF_EACH_CLUSTER = """
+    VEIL_CGROUP_PARENT VEIL_CHAIN_RPC VEIL_CONTRACT_ADDRESS VEIL_CONTRACT_BLOCK VEIL_NETWORK_SUBNET VEIL_POD_NETWORK
+    keys.committee keys.digest keys.decisionsLeft keys.demands keys.workloads namespace.homePeers node.unschedulable
+    registry.registry registry.implementation registry.extension registry.resourceVersion"""
 """These differ between any two clusters."""
 
 
 def test_a_plain_cluster_differs_only_by_these(cluster: Cluster) -> None:
     with new_cluster("--capture") as plain:
         of_plain, of_founded = dict(facts(plain)), dict(facts(cluster))
-    pairs = {name: (of_plain.get(name), of_founded.get(name)) for name in sorted({*of_plain, *of_founded} - OF_EACH_CLUSTER)}
+    compared = sorted({*of_plain, *of_founded}.difference(OF_EACH_CLUSTER.split()))
+    pairs = {name: (of_plain.get(name), of_founded.get(name)) for name in compared}
     different = {name: pair for name, pair in pairs.items() if pair[0] != pair[1]} | dict.fromkeys(branches())
-    unlisted = [f"{name}: {pair}" for name, pair in different.items() if name not in DIFFERENCES]
+    listed = set(" ".join(REASONS.values()).split())
+    unlisted = [f"{name}: {pair}" for name, pair in different.items() if name not in listed]
     assert not unlisted, "\n".join(["these differ as (plain, founded), and have no reason here:", *unlisted])
-    assert not DIFFERENCES.keys() - different.keys(), "these are the same now"
+    assert not listed - different.keys(), "these are the same now"
 
 
 def facts(cluster: Cluster) -> Iterator[tuple[str, Any]]:
@@ -79,4 +108,4 @@ def branches() -> Iterator[str]:
     for path in sorted([*ROOT.glob("veil/**/*.py"), *ROOT.glob("controllers/**/*.py")]):
         text = path.read_text()
         if re.search("preset", text, re.I) and (count := text.count('"dev"')):
-            yield f"{path.relative_to(ROOT)} x{count}"
+            yield f"{path.relative_to(ROOT)}:{count}"

@@ -4,6 +4,7 @@ import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
@@ -98,10 +99,10 @@ def test_a_tenant_chooses_one_partner(cluster: Cluster, manifest: Callable[..., 
         raise NotYetSo(fate)
 
 
-@pytest.mark.xfail(strict=True, raises=NotYetSo, reason="a container has the machine's own /proc/meminfo")
+@pytest.mark.xfail(strict=True, raises=NotYetSo, reason="sysinfo(2) answers for the whole machine")
 def test_a_guest_does_not_read_the_lenders_memory(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     cluster.veil("apply", "-f", str(manifest("curious")))
     cluster.veil("wait", "workload/curious", "--for=condition=Available", "--timeout", PATIENCE)
-    total = cluster.veil("exec", "workload/curious", "--", "grep", "MemTotal", "/proc/meminfo").stdout
-    if total in Path("/proc/meminfo").read_text():
-        raise NotYetSo(total)
+    printed = cluster.veil("exec", "workload/curious", "--", "free", "-k").stdout
+    if str(psutil.virtual_memory().total // 1024) in printed.split():
+        raise NotYetSo(printed)

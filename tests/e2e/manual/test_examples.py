@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 EXAMPLES = ROOT / "manifests"
 ELSEWHERE = {
-    "web.yaml": "tests/e2e/test_tutorial.py",
+    "web.yaml": "tests/e2e/manual/test_tutorial.py",
     "spread.yaml": "docs/tutorial.md",
     "too-big.yaml": "docs/tutorial.md",
     "visits.yaml": "tests/e2e/test_services.py",
