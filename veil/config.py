@@ -578,7 +578,12 @@ class NodeSettings:
         value.hours,
         (),
     )
-    preset: str = _setting("VEIL_PRESET", "timeouts and intervals: dev, lan or wan", value.one_of("dev", "lan", "wan"), "lan")
+    preset: str = _setting(
+        "VEIL_PRESET",
+        "timeouts and intervals: lan or wan; or dev, which also lifts the limits on asking this node",
+        value.one_of("dev", "lan", "wan"),
+        "lan",
+    )
     finality: str = _setting(
         "VEIL_FINALITY",
         "how final a placement's block must be before the replica starts: finalized takes about 15 minutes on Ethereum and "

@@ -144,10 +144,13 @@ def status(output: str, directory: Path) -> None:
 
 @dev.command(short_help="show what each party saw of a workload")
 @click.argument("workload", default="hello")
-@click.option("-n", "--namespace", default="", help="the workload's namespace (default: default, or the founder's)")
+@click.option("-n", "--namespace", default="default", help="the workload's namespace (default: default, or the founder's)")
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
     """Show a workload's placements on the chain, what was sent, and what each party saw."""
     from veil.dev.report import report as make_report
 
-    asyncio.run(make_report(Layout(directory.expanduser().resolve()), namespace, workload))
+    layout = Layout(directory.expanduser().resolve())
+    if layout.is_founded and click.get_current_context().get_parameter_source("namespace") is click.core.ParameterSource.DEFAULT:
+        namespace = ORGANISATIONS[0]
+    asyncio.run(make_report(layout, namespace, workload))

@@ -30,6 +30,9 @@ from veil.members_chain.programs.install import FOLDERS, install_programs, missi
 from veil.types import Address
 
 CLUSTER = "research"
+WORTH_SHOWING = r"waiting: .*\b(keys|pads|block)\b|VEIL_STRANGERS_AS_ROOT"
+"""Matches the progress of long waits, and the warning of a kernel on which guests are refused."""
+
 LAST_LINES = 8
 """So much of a failed command's screen is repeated in the error."""
 
@@ -67,8 +70,9 @@ async def _found(terminals: "_Terminals", steps: Steps) -> None:
         with steps.step(f"{founder}$ veil invite {name}"):
             line = json.loads(await terminals.run(founder, "invite", name, "-o", "json"))["invitation"]
         approvers = members[: members.index(name)]
-        keys = "; the three make their keys, which takes minutes" if name == joiners[-1] else ""
-        with steps.step(f"{name}$ veil join, approved by {' and '.join(approvers)}{keys}"):
+        if name == joiners[-1]:
+            steps.note("once the last founder is in, the three make their keys together, which takes minutes")
+        with steps.step(f"{name}$ veil join, approved by {' and '.join(approvers)}"):
             await terminals.run(name, "join", line, "--yes", *terminals.machine_options(name), approvers=approvers)
 
 
@@ -122,7 +126,7 @@ class _Terminals:
                 await self.run(approver, "approve", name, "--words", words[1])
         elif account := re.search(r"ether or more to (0x\w{40})", line):
             await DevChain(self.layout.chain).fund(Address(account[1]), FUNDS_ETHER)
-        elif (line.startswith("  waiting:") and not line.endswith("approvals")) or "VEIL_STRANGERS_AS_ROOT" in line:
+        elif re.search(WORTH_SHOWING, line):
             self.steps.note(line)
 
     def _variables(self, name: str) -> dict[str, str]:

@@ -104,11 +104,11 @@ class Layout:
 
     @property
     def is_founded(self) -> bool:
-        return self.node(ORGANISATIONS[0]).exists()
+        return (self.node(ORGANISATIONS[0]) / "founding").exists()
 
     @property
     def has_members_chain(self) -> bool:
-        return self.is_founded and not self.chain.exists()
+        return (self.node(ORGANISATIONS[0]) / "chain").exists()
 
     @property
     def services(self) -> tuple[Literal["chain", "node"], ...]:

@@ -4,6 +4,7 @@ import asyncio
 import socket
 import sys
 from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 
 from veil.client.api import ApiClient
@@ -13,8 +14,9 @@ from veil.config import ENV_FILE
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.processes import is_alive, record_of, spawn
 from veil.dev.steps import Steps
-from veil.errors import Conflict, NodeUnavailable, NotFound
+from veil.errors import ChainUnavailable, Conflict, NodeUnavailable, NotFound
 from veil.founding.services import DetachedServices
+from veil.members_chain.status import chain_status
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import build_busybox, load_busybox
@@ -133,3 +135,22 @@ async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection
                 pass
             await asyncio.sleep(POLL_S)
     raise NodeUnavailable(f"{node.name} is not ready after {timeout_s:.0f} s: {missing}", hint=f"see {log_file}")
+
+
+async def wait_for_blocks(node: NodeRecord) -> None:
+    """Waits until the members' chain goes on at this machine. Raises NodeUnavailable."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(READY_TIMEOUT_S):
+            while not await _has_blocks(Path(node.directory)):  # noqa: ASYNC110 - another process makes them
+                await asyncio.sleep(POLL_S)
+            return
+    hint = f"see `veil status --dir {node.directory}`, and chain.log there"
+    raise NodeUnavailable(f"{node.name} gets no blocks after {READY_TIMEOUT_S:.0f} s", hint=hint)
+
+
+async def _has_blocks(directory: Path) -> bool:
+    try:
+        status = await chain_status(directory)
+    except ChainUnavailable:
+        return False
+    return not (status.is_stopped or status.catching_up)

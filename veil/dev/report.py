@@ -35,7 +35,6 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     record = layout.existing()
     if not record.nodes:
         raise NotFound(f"no nodes in {layout.root}", hint=f"start a cluster with `{layout.command('up --replace')}`")
-    namespace = namespace or (record.nodes[0].name if layout.is_founded else "default")
     of_namespace = [node for node in record.nodes if layout.is_founded and node.name == namespace]
     home = Path((of_namespace or record.nodes)[0].directory)
     async with ApiClient(KubeConfig(server=f"unix://{home / 'api.sock'}")) as api:

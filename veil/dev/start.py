@@ -6,7 +6,7 @@ from veil.chain.devchain import DevChain
 from veil.chain.endpoints.rpc import Rpc
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
-from veil.dev.nodes import containerd_of, runs, start_containerd, start_node, start_services, wait_ready
+from veil.dev.nodes import containerd_of, runs, start_containerd, start_node, start_services, wait_for_blocks, wait_ready
 from veil.dev.processes import record_of
 from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid, NotFound
@@ -36,6 +36,8 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
     lonely = len(record.nodes) - len(off) == 1
     for node in nodes:
         with steps.step(f"{node.name} ready"):
+            if layout.has_members_chain:
+                await wait_for_blocks(node)
             await wait_ready(record, node, but=NEEDS_OTHERS if lonely else ())
     if nodes[0] is record.nodes[0]:
         give_access(layout, layout.node(nodes[0].name), steps)

@@ -45,6 +45,7 @@ async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
         if validator := record.process(f"{name}/chain"):
             with steps.step("its part of the members' chain stopped"):
                 await asyncio.to_thread(stop_processes, [validator])
+            steps.note("the chain needs all three machines: containers keep running, and changes wait")
         steps.note(f"`{layout.command(f'start {name}')}` brings it back")
 
 
