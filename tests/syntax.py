@@ -19,3 +19,9 @@ def parsed(source: str) -> ast.Module:
     finally:
         if collecting:
             gc.enable()
+
+
+@cache
+def nodes_of(source: str) -> tuple[ast.AST, ...]:
+    """Returns all nodes of the syntax tree. A walk through the whole product takes seconds, so callers share one."""
+    return tuple(ast.walk(parsed(source)))

@@ -8,8 +8,10 @@ pytest's longer than that work.
 import asyncio
 import sys
 from collections.abc import Callable, Generator
+from functools import lru_cache
 from typing import ParamSpec, TypeVar
 
+import nacl.bindings
 import pytest
 
 from tests.unit.chance import seed_chance
@@ -18,6 +20,9 @@ from tests.unit.sample import is_sampled
 QUIET_TURNS = 2
 """Turns of the event loop without anything to do before virtual time moves. looptime's own number is 42, for what threads may
 bring. Half of the time of all unit tests went into them."""
+
+_open_signed_once = lru_cache(maxsize=1024)(nacl.bindings.crypto_sign_open)
+"""All nodes of a simulation check the same bytes under the same key. A wrong signature raises, and so is checked each time."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -39,9 +44,11 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     if item.get_closest_marker("looptime") is not None:
         item.add_marker(pytest.mark.looptime(noop_cycles=QUIET_TURNS))
     cases = getattr(item, "callspec", None)
-    if cases is not None and any(cases.indices.values()) and item.get_closest_marker("simulation") is not None:
-        item.add_marker(pytest.mark.long)
-    if item.get_closest_marker("long") is not None and is_sampled(item.nodeid):
+    if cases is not None and any(cases.indices.values()):
+        for mark in list(item.iter_markers("simulation")):
+            item.add_marker(pytest.mark.long(**mark.kwargs))
+    long_marks = list(item.iter_markers("long"))
+    if long_marks and is_sampled(item.nodeid, long_marks):
         item.add_marker(pytest.mark.sampled)
 
 
@@ -49,6 +56,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 def _surroundings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Does all that the module's first line says. Each further fixture for all tests would cost seconds."""
     seed_chance(request.node.nodeid, monkeypatch)
+    monkeypatch.setattr(nacl.bindings, "crypto_sign_open", _open_signed_once)
     if request.node.get_closest_marker("looptime") is not None:
         monkeypatch.setattr(asyncio, "to_thread", _at_once)
     for name in ("veil.placement.pad_work", "veil.node.epochs.keeper"):

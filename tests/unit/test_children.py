@@ -9,7 +9,7 @@ from subprocess import PIPE
 import pytest
 
 import veil
-from tests.syntax import parsed
+from tests.syntax import nodes_of
 from veil import subprocesses
 from veil.child import OUTSIDE, environment
 
@@ -27,7 +27,7 @@ def starts() -> Iterator[tuple[str, ast.Call]]:
         name = str(path.relative_to(SOURCES))
         if name.startswith((*PEOPLES, MESHD)):
             continue
-        for call in (node for node in ast.walk(parsed(path.read_text())) if isinstance(node, ast.Call)):
+        for call in (node for node in nodes_of(path.read_text()) if isinstance(node, ast.Call)):
             called = ast.unparse(call.func)
             if called in ("subprocesses.run", "subprocesses.start", "subprocesses.start_blocking", "spawn"):
                 yield f"{name}:{call.lineno}", call

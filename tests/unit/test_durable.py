@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import veil
-from tests.syntax import parsed
+from tests.syntax import nodes_of
 from veil.durable import replacing
 
 SOURCES = Path(veil.__file__).parent
@@ -36,7 +36,7 @@ def is_rename(node: ast.AST) -> bool:
 
 
 def test_a_module_that_renames_by_hand_has_a_reason() -> None:
-    found = [path for path in SOURCES.rglob("*.py") if any(map(is_rename, ast.walk(parsed(path.read_text()))))]
+    found = [path for path in SOURCES.rglob("*.py") if any(map(is_rename, nodes_of(path.read_text())))]
     assert {str(path.relative_to(SOURCES)) for path in found} == RENAMING.keys(), "use veil.durable"
 
 

@@ -39,6 +39,7 @@ def test_only_what_is_as_it_is_in_a_file_is_given_back() -> None:
     assert memory.unchanged_files(SMAPS) == [(0x55D0C0000000, 0x55D0C0001000), (0x55D0C0006000, 0x55D0C0008000)]
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_was_given_back_can_be_read_again(tmp_path: Path) -> None:
     """Of a file as it is, of one with a page that this process changed, and of the heap."""
     path, changed = tmp_path / "file", b"changed here"
@@ -57,6 +58,7 @@ def test_what_was_given_back_can_be_read_again(tmp_path: Path) -> None:
     assert kept == copy
 
 
+@pytest.mark.long(in_ci=True)
 def test_less_is_resident_afterwards(tmp_path: Path) -> None:
     path = tmp_path / "library"
     path.write_bytes(bytes(64 << 20))
@@ -87,6 +89,7 @@ assert left() < LARGE / 8
     subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parents[2], env={})
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_collector_looks_rarely_and_not_at_what_was_imported(monkeypatch: pytest.MonkeyPatch) -> None:
     set_to: list[tuple[int, ...]] = []
     monkeypatch.setattr(gc, "freeze", lambda: set_to.append(()))

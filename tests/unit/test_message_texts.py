@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.syntax import parsed
 from veil.wire.released import sentences
 
 ROOT = Path(__file__).parents[2]
@@ -93,7 +94,7 @@ def sentence_constants(tree: ast.Module) -> set[str]:
 
 def readers(sources: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Yields the file and the outermost function or class of each place that reads a text."""
-    trees = {file: ast.parse(source) for file, source in sources.items()}
+    trees = {file: parsed(source) for file, source in sources.items()}
     defined = {file.removesuffix(".py").replace("/", "."): sentence_constants(tree) for file, tree in trees.items()}
     for file, tree in trees.items():
         constants = sentence_constants(tree)

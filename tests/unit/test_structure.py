@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
 
-from tests.syntax import parsed
+from tests.syntax import nodes_of, parsed
 
 ROOT = Path(__file__).parents[2]
 
@@ -45,7 +45,7 @@ def ambiguous(sources: Mapping[str, str]) -> dict[str, list[str]]:
 def overloaded(sources: Mapping[str, str]) -> Iterator[str]:
     """Yields each function that takes too many arguments and gives no reason."""
     for name, source in sources.items():
-        for node in ast.walk(parsed(source)):
+        for node in nodes_of(source):
             if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 continue
             taken = {one.arg for one in (*node.args.posonlyargs, *node.args.args, *node.args.kwonlyargs)} - {"self", "cls"}

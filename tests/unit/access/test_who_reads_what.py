@@ -46,6 +46,7 @@ async def told(whole: Whole, name: str, *, past_the_gate: bool = False) -> set[C
     return found
 
 
+@pytest.mark.long(in_ci=True)
 async def test_whatever_a_node_answers_has_a_line(whole: Whole) -> None:
     """The names come from the node itself. A new one needs a line in veil/access/table.py, and a question beside this file."""
     served = set(whole.world.mesh._handlers)
@@ -57,6 +58,7 @@ async def test_whatever_a_node_answers_has_a_line(whole: Whole) -> None:
     assert below - {"", "status", "scale"} == SUBRESOURCES.keys()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Path) -> None:
     found = defaultdict[Party, set[Content]](set)
     for name, peer in whole.peers.items():
@@ -94,6 +96,7 @@ async def test_a_refusal_offers_the_right_to_view_only_where_that_helps(whole: W
         assert ("the right to view" in refused.value.hint) is helps
 
 
+@pytest.mark.long(in_ci=True)
 async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:
     """Also what it had open, and before the mesh has noticed."""
     viewer, home, member = (whole.peers[name] for name in ("viewer", "home node", "committee member"))
@@ -115,6 +118,7 @@ async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:
         await home.mesh.request(whole.node.base.identity.peer_id, "kept/1", b"")
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_account_sees_by_a_node_s_console_what_its_own_node_is_told(whole: Whole, tmp_path: Path) -> None:
     await whole.node.listeners.api.listen_unix(tmp_path / "own.sock")
     asked = await paths(whole.node.listeners.api, tmp_path / "own.sock")
@@ -134,6 +138,7 @@ async def test_an_account_sees_by_a_node_s_console_what_its_own_node_is_told(who
             assert done <= {DRAFTS}, "a draft changes nothing"
 
 
+@pytest.mark.long(in_ci=True)
 async def test_other_users_of_the_machine_read_no_file_with_a_secret(whole: Whole, tmp_path: Path) -> None:
     """Also where the node's own directory lets them in."""
     keys = [(tmp_path / name).read_bytes().strip() for name in ("peer.key", "operator.key")]

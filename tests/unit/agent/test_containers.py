@@ -98,6 +98,7 @@ async def _later(listing: list[Container]) -> list[Container]:
     return listing
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_look_at_everything_is_one_listing(host: Any) -> None:
     instances: list[DesiredInstance] = [host.instance(number) for number in range(1, 21)]
     host.want(*instances)

@@ -60,11 +60,13 @@ def verbs(plan: InstancePlan | None, *actual: Container, history: History | None
     return [action.verb.value for action in decision.actions]
 
 
+@pytest.mark.long(in_ci=True)
 @given(KEYS, NAMES)
 def test_every_id_is_one_the_runtimes_take(key: ReplicaKey, name: str) -> None:
     assert check_id(container_id(key, name))
 
 
+@pytest.mark.long(in_ci=True)
 @given(KEYS, NAMES, KEYS, NAMES)
 def test_ids_differ_when_anything_differs(key: ReplicaKey, name: str, other: ReplicaKey, another: str) -> None:
     assert (container_id(key, name) == container_id(other, another)) == ((key, name) == (other, another))
@@ -75,6 +77,7 @@ def test_long_names_with_the_same_beginning_keep_apart() -> None:
     assert container_id(key, "a" * 62 + "b") != container_id(key, "a" * 62 + "c")
 
 
+@pytest.mark.long(in_ci=True)
 @given(KEYS, NAMES)
 def test_labels_lead_back_to_the_owner(key: ReplicaKey, name: str) -> None:
     labels = container_labels(key, name, node="n1", grace_s=9, spec_digest="d")

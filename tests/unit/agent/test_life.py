@@ -86,6 +86,7 @@ async def test_a_killed_container_runs_again_at_once(host: Any) -> None:
     assert await host.until(lambda: host.running() == {host.id()}, 0.3) <= 0.3
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_crash_loop_has_the_kubelets_pauses(host: Any) -> None:
     host.machine.behaviours["crash",] = Behaviour(exit_code=3)
     host.want(host.instance(command=["crash"]))
@@ -499,6 +500,7 @@ class Unserialised(WorkQueue[Any]):
             await self._handle(key)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.simulation
 async def test_random_changes_end_at_what_is_desired(host: Any, seed: int) -> None:

@@ -90,6 +90,7 @@ async def test_what_could_not_be_made_ready_holds_nothing_up(host: Any) -> None:
     await host.until(lambda: host.running() == {host.id()}, BACKOFF_FIRST_S / 2)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_nothing_runs_unbound_in_any_order_of_events(host: Any) -> None:
     """Reserved, bound, given up, in any order that placement allows, while agents are killed and containers end."""
     print(f"SEED={SEED}")

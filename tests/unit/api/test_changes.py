@@ -60,6 +60,7 @@ async def test_a_claim_only_grows(client: ApiClient, verb: str) -> None:
         await write(client, verb, CORE_CLAIMS, a_claim(size=size))
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("verb", ["apply", "update", "patch", "dry run"])
 @pytest.mark.parametrize("resource", [STATEFULSETS, WORKLOADS], ids=lambda one: one.kind)
 @pytest.mark.parametrize(

@@ -47,6 +47,7 @@ def ends(path: Path) -> datetime:
     return x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc
 
 
+@pytest.mark.long(in_ci=True)
 def test_certificates_are_kept_and_renewed_in_time_under_the_same_authority(tmp_path: Path) -> None:
     files = ensure_certificates(tmp_path, ["node.example"], on_day(0))
     before, authority = files.certificate.read_bytes(), files.ca_pem
@@ -56,6 +57,7 @@ def test_certificates_are_kept_and_renewed_in_time_under_the_same_authority(tmp_
     assert (renewed.ca_pem, ends(renewed.certificate) > ends(renewed.ca)) == (authority, False)
 
 
+@pytest.mark.long(in_ci=True)
 def test_another_host_gets_another_certificate(tmp_path: Path) -> None:
     before = ensure_certificates(tmp_path, ["a.example"], on_day(0)).certificate.read_bytes()
     after = ensure_certificates(tmp_path, ["a.example", "10.0.0.7"], on_day(0)).certificate
@@ -70,6 +72,7 @@ def test_keys_can_be_read_by_their_owner_only(tmp_path: Path) -> None:
         assert path.stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.long(in_ci=True)
 def test_damaged_certificates_are_said_so(tmp_path: Path) -> None:
     files = ensure_certificates(tmp_path, [], on_day(0))
     files.certificate.write_text("nonsense")
@@ -90,6 +93,7 @@ def test_a_token_stays_and_a_short_one_is_refused(tmp_path: Path) -> None:
 # TLS and the token
 
 
+@pytest.mark.long(in_ci=True)
 async def test_over_tls_the_token_and_the_authority_must_be_right(served: FakeNode, tmp_path: Path) -> None:
     files = ensure_certificates(tmp_path / "tls", [], SystemClock())
     other = ensure_certificates(tmp_path / "other", [], SystemClock())

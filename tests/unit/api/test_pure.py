@@ -117,11 +117,13 @@ def test_merge_patches_as_in_the_appendix_of_rfc_7386(target: Any, patch: Any, r
     assert patches.merge(target, patch) == result
 
 
+@pytest.mark.long(in_ci=True)
 @given(OBJECTS, OBJECTS)
 def test_a_difference_makes_the_one_into_the_other(before: Any, after: Any) -> None:
     assert patches.merge(before, patches.difference(before, after)) == after
 
 
+@pytest.mark.long(in_ci=True)
 @given(OBJECTS, OBJECTS)
 def test_merging_changes_neither_side(target: Any, patch: Any) -> None:
     copies = msgspec.json.encode((target, patch))

@@ -147,6 +147,7 @@ def test_every_kind_that_users_write_has_a_rich_manifest() -> None:
     assert written - {obj["kind"] for obj in RICH} == {"PersistentVolumeClaim"}
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("obj", RICH, ids=named)
 async def test_nothing_written_vanishes_or_changes(home: HomeNode, obj: Obj) -> None:
     if obj["kind"] == "Workload":  # kubectl knows no defaults of this kind, so it is shown what it has applied

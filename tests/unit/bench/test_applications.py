@@ -19,6 +19,7 @@ def test_there_are_30() -> None:
     assert len(sets()) == 30
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("name", sets())
 def test_each_is_taken_as_it_is(name: str) -> None:
     assert check(name, sets()[name]).causes == ()
@@ -32,6 +33,7 @@ def test_no_set_makes_a_node_ask_a_registry() -> None:
         assert documents(path.read_bytes(), path.name)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_stand_in_opens_the_ports_and_has_the_commands_that_manifests_name(tmp_path: Path) -> None:
     probe = {"httpGet": {"path": "/api/health", "port": 3000}}
     server = {"image": "a", "ports": [{"containerPort": 80}, {"containerPort": 53, "protocol": "UDP"}], "readinessProbe": probe}

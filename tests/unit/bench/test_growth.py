@@ -22,6 +22,7 @@ def home_lines(nodes: int, replicas: int) -> dict[str, float]:
         return in_virtual_time(growth.home_load(nodes, replicas, periods=1, meter=meter))["steady"]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_write_costs_the_same_among_many_objects() -> None:
     few, many = write_lines(10), write_lines(300)
     assert all(many[kind] < 1.1 * few[kind] for kind in few), (few, many)
@@ -41,6 +42,7 @@ def test_a_status_follows_without_a_write_when_the_node_ceases_to_show_a_workloa
     in_virtual_time(story())
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_question_about_names_costs_the_same_among_many_replicas() -> None:
     few, many = home_lines(11, 10), home_lines(11, 60)
     assert many["names"] < 1.2 * few["names"], (few, many)

@@ -47,10 +47,12 @@ def told(cluster: Cluster, rounds: Watcher, about: int, decisions: int = 8) -> l
     return list(learn(cluster, rounds, about, decisions=decisions, targets=24).bits)
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_figures_have_something_to_tell(cluster: Cluster) -> None:
     assert min(cluster.entropy(0), cluster.entropy(1)) > 4.5
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("about", [0, 1], ids=["cpu", "memory"])
 @pytest.mark.simulation
 def test_a_tenant_among_sixteen_nodes_learns_no_more_than_it_did(cluster: Cluster, about: int) -> None:
@@ -59,6 +61,7 @@ def test_a_tenant_among_sixteen_nodes_learns_no_more_than_it_did(cluster: Cluste
     assert found[8] <= EIGHT[about]
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_bound_would_notice_a_question_to_one_node(cluster: Cluster) -> None:
     assert told(cluster, PINNED, 1, decisions=1)[1] > 2 * ONE
     assert told(cluster, Rounds(candidates=4), 1, decisions=1)[1] > 1.3 * ONE
@@ -79,6 +82,7 @@ def test_a_committee_member_that_asks_sees_more_than_who_won(cluster: Cluster) -
     assert found[2] > 3 * found[0]
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster: Cluster) -> None:
     """So a new workload takes more from a namespace's hour than another replica."""
     assert ONE < bulk(cluster, Replicas(replicas=8), every=EVERY)[1] <= BULK
@@ -96,6 +100,7 @@ def test_a_takeover_tells_nothing_because_a_place_cannot_grow(cluster: Cluster) 
     assert max(bulk(cluster, Successor(grows=True), every=EVERY)) > 0.5
 
 
+@pytest.mark.long(in_ci=True)
 def test_sealed_marks_reveal_less_than_an_order_and_most_to_the_coordinator(cluster: Cluster) -> None:
     """Of one decision about three replicas: a committee member, a candidate, the coordinator, a member of an older epoch."""
     found = [bulk(cluster, one, every=EVERY)[1] for one in (THREE, OwnMark(marks=3, seen=3), ALL_MARKED, Rounds(sees="order"))]
@@ -108,6 +113,7 @@ def test_who_asks_alone_needs_leave_in_every_cluster_that_says_nothing_of_it() -
     assert 0 < ClusterPolicy().replicas_per_hour <= 8
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("apart", [False, True], ids=["filling", "apart"])
 @pytest.mark.simulation
 def test_a_group_and_a_question_tell_a_tenant_less_than_a_placement(cluster: Cluster, apart: bool) -> None:
@@ -118,6 +124,7 @@ def test_a_group_and_a_question_tell_a_tenant_less_than_a_placement(cluster: Clu
     assert question < placement / 2
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_group_that_waits_tells_less_than_new_workloads(cluster: Cluster) -> None:
     """It asks for the same size each time."""
     assert learn(cluster, PINNED, 1, decisions=4, targets=8, repeats=True).bits[4] < 1 < told(cluster, PINNED, 1, 4)[4]
@@ -155,6 +162,7 @@ def test_the_model_of_spreading_makes_the_offers_that_the_coordinator_makes(orga
         assert {peer for peer, _ in made} == {nodes[number] for number in np.flatnonzero(offered)}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.simulation
 def test_questions_come_close_to_a_reserve_and_not_past_it(cluster: Cluster) -> None:
     plain, reserved = (hidden(cluster, percent, Counting(marks=16), targets=12) for percent in (0, 10))
@@ -172,6 +180,7 @@ def test_json_table_and_plot_show_each_reserve() -> None:
     assert picture.count(f'"{LEFT},{BOTTOM} ') == picture.count(f' {RIGHT},{TOP}"') == len(reserves)
 
 
+@pytest.mark.long(in_ci=True)
 def test_rounding_in_time_hides_some_changes_at_a_price() -> None:
     never, seldom = measure_periods(history(seeds=range(7, 8), nodes=8, jobs=400, resources=2), (1, 64), settled=100).values()
     assert (never.starts_seen_pct, never.ends_seen_pct, never.less_placed_pct) == (100, 100, 0)

@@ -35,6 +35,7 @@ def past() -> History:
     return history(seeds=range(SEED, SEED + 2), nodes=32, jobs=1200, resources=2)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("reference", packing.REFERENCES.values(), ids=["own", "small", "large"])
 @pytest.mark.parametrize("resources", [2, 4])
 @pytest.mark.simulation
@@ -79,6 +80,7 @@ def test_stale_telemetry_makes_nodes_refuse_and_loses_more(past: History) -> Non
     assert stale.accepted.mean() < fresh.accepted.mean() + 0.002
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("profile", packing.PROFILES)
 @pytest.mark.simulation
 def test_a_short_run_says_what_a_profile_loses(profile: Profile) -> None:
@@ -126,6 +128,7 @@ def test_the_default_profile_packs_better_than_first_fit_and_its_twins(past: His
     assert refusals["rounded up"] > 0.001
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_left_is_free_again(past: History) -> None:
     """Were departures lost, the cluster would fill up and accept next to nothing."""
     assert len(past.lanes) == len(MIXES) * len(LOADS) * 2
@@ -133,6 +136,7 @@ def test_what_left_is_free_again(past: History) -> None:
     assert ((outcome.accepted > 0.85) & (outcome.accepted <= 1)).all()
 
 
+@pytest.mark.long(in_ci=True)
 def test_alike_nodes_lose_no_more() -> None:
     alike = history(seeds=range(SEED, SEED + 2), nodes=16, jobs=600, resources=2, alike=True)
     found = packing.measure(alike, SEED, {name: packing.POLICIES[name] for name in (packing.BASELINE, "default", "precise")})
@@ -140,6 +144,7 @@ def test_alike_nodes_lose_no_more() -> None:
         assert float(np.mean([one.mean_pct for one in found[profile].values()])) < LOSS_PCT
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_seed_replays() -> None:
     runs = []
     for seed in (SEED, SEED, SEED + 1):

@@ -52,6 +52,7 @@ def test_a_step_that_no_node_logged_is_named() -> None:
     assert take_steps(trial(), [one for one in read_steps(iter(LOGS)) if one[2] != "released"]) == ["released"]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.looptime
 async def test_nodes_log_every_step_that_the_bench_reads(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO, "veil")

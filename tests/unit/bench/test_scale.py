@@ -14,6 +14,7 @@ from veil.node.log_lines import TEXT
 from veil.types import Figures
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.looptime
 async def test_a_decision_counts_once_and_a_failed_round_by_its_reason(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO, "veil")

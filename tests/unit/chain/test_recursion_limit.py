@@ -8,6 +8,7 @@ import pytest
 NESTED_JSON = "import msgspec\ntry: msgspec.json.decode(b'[' * 200_000)\nexcept RecursionError: print('refused')"
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("module", ["veil.chain.accounts", "veil.chain.views"])
 def test_nested_input_is_refused_and_ends_nobody(module: str) -> None:
     code = f"import {module}\n{NESTED_JSON}"
@@ -15,6 +16,7 @@ def test_nested_input_is_refused_and_ends_nobody(module: str) -> None:
     assert (done.returncode, done.stdout.strip()) == (0, "refused")
 
 
+@pytest.mark.long(in_ci=True)
 def test_no_pairings_are_computed_at_a_start_and_who_wants_them_has_them() -> None:
     code = "import sys, veil.chain.views; print('py_ecc.fields' in sys.modules); import py_ecc.bls as bls; bls.G2Basic.SkToPk(1)"
     done = subprocess.run([sys.executable, "-W", "ignore", "-c", code], capture_output=True, text=True, timeout=60)

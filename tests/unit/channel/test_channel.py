@@ -37,6 +37,7 @@ async def test_an_object_counts_everywhere_without_a_transaction(world: World) -
     assert len(world.ledger.blocks) == blocks
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", sorted(set(KINDS) - {"Namespace"}))
 async def test_every_kind_of_a_namespace_counts_without_a_transaction(world: World, kind: str) -> None:
     blocks = len(world.ledger.blocks)
@@ -54,6 +55,7 @@ async def test_what_comes_at_the_same_moment_is_one_update(world: World) -> None
     assert ledger.number % 2**24 <= 3
 
 
+@pytest.mark.long(in_ci=True)
 async def test_writers_of_one_namespace_do_not_keep_each_other_back(world: World) -> None:
     wanted = [(node, f"w{index}-{turn}") for turn in range(3) for index, node in enumerate(world.nodes)]
     await asyncio.gather(*(node.apply(object_id("default", name), envelope(name)) for node, name in wanted))
@@ -108,6 +110,7 @@ async def test_with_too_few_home_nodes_a_transaction_does_it_and_says_so(world: 
     assert [node.replicas() for node in world.nodes] == [8, 8, 8, 8]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_deleted_object_is_gone_everywhere_and_stays_so(world: World) -> None:
     first = world.nodes[0]
     await first.chain.apply_object(WORKLOAD, API, Generation(0), envelope("api"))

@@ -229,6 +229,7 @@ async def test_a_new_member_reads_the_ledgers_and_believes_home_nodes_alone(worl
     assert not newcomer.channel.is_new
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_was_away_for_long_goes_by_the_present_home_nodes(world: World) -> None:
     """The home nodes of then are others now, and of that time the reader's projection knows nothing any more."""
     await world.nodes[3].apply(WEB, envelope(replicas=2))

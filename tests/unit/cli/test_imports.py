@@ -70,6 +70,7 @@ def test_other_ends_keep_their_exit_codes(command: str, code: int) -> None:
     assert _ending(command).returncode == code
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_starts_and_signs_without_the_libraries_of_rare_work() -> None:
     """They would hold 17 MB for as long as it runs."""
     code = (

@@ -19,6 +19,7 @@ def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
     served.store.put(a_node())
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(
     ("line", "said"),
     [

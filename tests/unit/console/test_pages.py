@@ -4,12 +4,15 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from veil.console.pages import STATIC, pages
 from veil.placement import audit
 
 CODE = sorted(path for path in STATIC.rglob("*.js") if path.parent.name != "vendor")
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_pages_make_of_what_they_are_told() -> None:
     done = subprocess.run(["node", "--test", str(Path(__file__).with_name("pages.test.mjs"))], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -150,6 +150,7 @@ async def test_a_port_that_is_taken_is_said(console: Console, served: FakeNode) 
         await other.listen(port)
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_command_prints_an_address_and_ends_with_ctrl_c(tmp_path: Path) -> None:
     """Without a node: the page says so."""
     config = tmp_path / "config"

@@ -120,6 +120,7 @@ AUTOSCALER = {
 }
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_sync_leaves_the_number_to_an_autoscaler(site: Site) -> None:
     async def synced(*objects: Obj, scaled_to: int | None = None) -> int:
         if scaled_to is not None:

@@ -254,6 +254,7 @@ async def test_a_removal_that_failed_is_tried_again(world: World) -> None:
     assert world.api.condition()[:2] == ("True", "Applied")
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("step", range(40))
 async def test_killed_between_any_two_requests(world: World, step: int) -> None:
     """Case 8: the next controller applies nothing twice and forgets no removal."""

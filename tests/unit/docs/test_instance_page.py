@@ -6,7 +6,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.syntax import parsed
+from tests.syntax import nodes_of
 from tests.unit.docs.proofs import missing
 from tests.unit.docs.reasons import reasons
 
@@ -49,7 +49,7 @@ def test_every_test_that_is_named_exists() -> None:
 def _source(file: str, name: str) -> str:
     """Returns the source of one test, with its decorators."""
     text = (ROOT / file).read_text()
-    for node in ast.walk(parsed(text)):
+    for node in nodes_of(text):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name:
             first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
             return "\n".join(text.splitlines()[first - 1 : node.end_lineno])

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.syntax import parsed
+from tests.syntax import nodes_of
 
 ADVICE = {
     r"whoever|somebody|that one": "name who acts",
@@ -19,6 +19,7 @@ ADVICE = {
     r"any more|as ever|was tried": "describe today's version alone",
 }
 _PATTERNS = {re.compile(rf"(?<![\w-])(?:{words})\b".replace(" ", r"\s+"), re.I): advice for words, advice in ADVICE.items()}
+_ANY = re.compile(rf"(?<![\w-])(?:{'|'.join(ADVICE)})\b".replace(" ", r"\s+"), re.I)
 _SUFFIXES = {".md", ".py", ".json", ".yaml"}
 
 
@@ -31,7 +32,7 @@ def in_text(text: str) -> Iterator[tuple[int, str]]:
 
 def texts_for_users(source: str) -> Iterator[tuple[int, str]]:
     """Yields a module's strings with their lines. Of docstrings it yields those of commands, which are help texts."""
-    nodes = list(ast.walk(parsed(source)))
+    nodes = nodes_of(source)
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     helps = {first.value for node in nodes if (first := _first_of_command(node))}
     for node in nodes:
@@ -50,7 +51,7 @@ def found(path: Path) -> list[str]:
     if path.is_dir():
         return [line for one in sorted(path.rglob("*")) if one.is_file() and one.suffix in _SUFFIXES for line in found(one)]
     text = path.read_text()
-    if not any(in_text(text)):  # parsing every module would take seconds
+    if not _ANY.search(text):  # parsing every module would take seconds
         return []
     texts = texts_for_users(text) if path.suffix == ".py" else [(1, text)]
     return [f"{path}:{first + line}: {advice}" for first, one in texts for line, advice in in_text(one)]

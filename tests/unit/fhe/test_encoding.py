@@ -68,6 +68,7 @@ def every_selection(encoding: Encoding, rng: random.Random, count: int) -> list[
     return [encoding.slots(demand) for demand in [*demands, *(random_figures(rng, 1.0) for _ in range(count))]]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("encoding", FEWER)
 def test_every_sum_that_a_demand_can_select_is_a_number_of_the_circuit(encoding: Encoding) -> None:
     """Whatever is short of whatever: below VALUES, where a sum would pass for a level again."""
@@ -99,6 +100,7 @@ def test_short_of_both_is_never_beside_a_level() -> None:
                     assert level == 0 or 0 in short
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("encoding", FEWER)
 def test_what_fits_by_the_table_fits_in_truth(encoding: Encoding) -> None:
     rng = random.Random(5)
@@ -112,6 +114,7 @@ def test_what_fits_by_the_table_fits_in_truth(encoding: Encoding) -> None:
     assert feasible > 150
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("encoding", FEWER)
 def test_optimistic_telemetry_misses_nothing_that_fits(encoding: Encoding) -> None:
     rng = random.Random(7)

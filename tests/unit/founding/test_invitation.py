@@ -42,6 +42,7 @@ def test_a_line_outlasts_its_expiry_and_is_deleted_then(tmp_path: Path) -> None:
     assert [list(kept_lines(tmp_path, now_s)) for now_s in (LINE.expiry_s, LINE.expiry_s + KEPT_S, 0)] == [[LINE], [], []]
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_words_change_with_the_charter_the_chain_and_the_request() -> None:
     usual = {"charter": CHARTER, "genesis": b"g", "block": 7, "request": b"r"}
     changes = ({}, {"charter": replace(CHARTER, founders=2)}, {"genesis": b"G"}, {"block": 8}, {"request": b"R"})

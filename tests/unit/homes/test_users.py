@@ -120,6 +120,7 @@ async def test_an_older_release_loses_only_the_work_that_it_lacks(whole: Whole) 
     assert {part for part, acts in (await acting_here(whole)).items() if acts} == {"autoscalers", "backups"}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_controllers_list_again_when_the_node_has_read_the_chain_and_begins_to_act(whole: Whole) -> None:
     loop = next(one for one in Duties(whole.node).table if one.name == Duty.ACTING)
     assert (loop.needs_chain, Duty.ACTING in woken_by_mesh(())) == (True, True)

@@ -150,6 +150,7 @@ def test_too_deep_by_aliases() -> None:
     assert "DEPTH_MAX" in refusal("\n".join(lines))[0]
 
 
+@pytest.mark.long(in_ci=True)
 def test_too_many_values() -> None:
     assert len(value("[" + "1," * (NODES_MAX - 1) + "]")) == NODES_MAX - 1
     assert "NODES_MAX" in refusal("[" + "1," * NODES_MAX + "]")[0]
@@ -184,6 +185,7 @@ TOKENS = [
 YAMLISH = st.lists(st.sampled_from(TOKENS), max_size=60).map("".join)
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=300, deadline=None)
 @given(st.one_of(st.text(), st.binary(), YAMLISH))
 @example("? ? a")
@@ -207,6 +209,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=200, deadline=None)
 @given(JSON.filter(lambda given_value: given_value is not None))
 def test_json_is_yaml(given_value: Any) -> None:

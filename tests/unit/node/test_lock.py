@@ -41,6 +41,7 @@ def test_a_killed_one_gives_it_back(tmp_path: Path) -> None:
         pass
 
 
+@pytest.mark.long(in_ci=True)
 def test_veil_node_run_leaves_the_first_one_s_sockets(tmp_path: Path) -> None:
     """It never comes to the chain: nothing is asked at the endpoint."""
     Identity.generate().save(tmp_path / "peer.key")

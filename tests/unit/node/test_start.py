@@ -78,6 +78,7 @@ async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch
     assert made.figures.without("a limit of 3145728 bytes") == "a limit of … bytes"
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_imports_the_chain_first_and_so_keeps_its_recursion_limit() -> None:
     """With the limit that eth_account sets, a deeply nested request would end the process (:mod:`veil.chain`)."""
     code = "import sys; before = sys.getrecursionlimit(); import veil.node.node; print(sys.getrecursionlimit() == before)"

@@ -69,6 +69,7 @@ def test_a_listening_address_that_is_none_is_refused(tmp_path: Path, listen: str
         Endpoint(settings(tmp_path, api_listen=listen))
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(
     ("listen", "names", "server"),
     [

@@ -15,6 +15,7 @@ from typing import Any
 import cbor2
 import dns.message
 import msgspec
+import pytest
 from msgspec import inspect
 
 from tests.unit.agent.plan.full_template import FULL, asked
@@ -286,6 +287,7 @@ def test_nothing_that_a_node_knows_of_others_ends_a_line_of_its_files() -> None:
     assert tried > 15
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_template_writes_no_line_that_it_was_not_given() -> None:
     """Sealed templates come from other members, and nobody but the agent reads them."""
 

@@ -65,6 +65,7 @@ async def finished(world: World, obj: Obj, reason: str = "AllSucceeded") -> Obj:
     return await changed(world, {**live, "status": {"ended": WorkOutcome(1, 1, reason, 1_700_000_000).shown()}}, obj)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("reason", ["AllSucceeded", "DeadlineExceeded"])
 @pytest.mark.parametrize("change", CHANGES, ids=str)
 async def test_a_change_runs_nothing_and_keeps_the_log(world: World, change: Obj, reason: str) -> None:

@@ -208,6 +208,7 @@ FIGURES = st.builds(
 )
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=60, deadline=None)
 @given(st.dictionaries(st.sampled_from(["a", "b", "c"]), FIGURES, min_size=1), st.booleans())
 def test_figures_are_exact_and_in_no_public_part(figures: dict[str, ContainerResources], confidential: bool) -> None:

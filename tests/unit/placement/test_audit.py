@@ -175,6 +175,7 @@ def test_a_leaf_that_another_coordinator_appended_for_a_round_is_that_ones_lie(c
 # whatever is forged
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(150))
 def test_a_forged_transcript_frames_nobody_but_who_gave_it(seed):
     """Random changes of what the coordinator kept, and of the leaf that another node gave: audits end, and blame no third."""

@@ -28,6 +28,7 @@ async def test_replicas_are_placed_on_differences_also_after_a_restart(tmp_path,
         assert not {batch.digest for batch in own._batches} & set(before), "pads of before the restart are gone"
 
 
+@pytest.mark.long(in_ci=True)
 async def test_pads_come_over_a_slow_line_and_nodes_wait_for_that(tmp_path):
     cluster = Cluster(tmp_path, encoding=ALL_PADDED)
     cluster.network.afflict(Delay(protocol=BLOB_GET, leg="reply", delay_s=30.0))

@@ -65,6 +65,7 @@ async def test_every_replica_is_bound_once_and_its_leaf_is_on_the_chain(cluster)
         assert decode(binding.template, Body).spec["template"]["containers"][0]["name"] == "main"
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_has_nothing_to_do_looks_rarely_and_begins_at_once(cluster, monkeypatch):
     looks, look = [], Core.look_again
     monkeypatch.setattr(Core, "look_again", lambda core, **how: looks.append(core) or look(core, **how))
@@ -130,6 +131,7 @@ async def test_a_confidential_template_is_opened_by_the_winner_alone(cluster):
         assert decode(binding.template, Body).spec["template"]["containers"][0]["name"] == "main"
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("replicas", [1, 5])
 async def test_a_demand_that_fits_nowhere_waits_with_a_reason_and_costs_less_and_less_budget(cluster, replicas):
     async with cluster:
@@ -143,6 +145,7 @@ async def test_a_demand_that_fits_nowhere_waits_with_a_reason_and_costs_less_and
         assert 4 <= spent <= 14, "each attempt is two decisions: the second one rounds in favour of fitting"
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("moment", ["veil/release.1", "veil/accept.2", "veil/bound.2"])
 async def test_the_coordinator_dies_in_the_middle_of_a_round(cluster, moment):
     """Killed when a message of that kind is on its way: exactly one binding comes about, whoever makes it."""
@@ -171,6 +174,7 @@ async def test_the_coordinator_dies_in_the_middle_of_a_round(cluster, moment):
         assert len(cluster.holders(key)) == 1
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_lost_winner_is_replaced_and_stops_when_it_comes_back(cluster):
     async with cluster:
         workload = await cluster.apply("web", 1)
@@ -186,6 +190,7 @@ async def test_a_lost_winner_is_replaced_and_stops_when_it_comes_back(cluster):
         assert len(cluster.holders(key)) == 1
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_replica_that_is_no_longer_wanted_stops_and_is_gone(cluster):
     async with cluster:
         workload = await cluster.apply("web", 2)
@@ -197,6 +202,7 @@ async def test_a_replica_that_is_no_longer_wanted_stops_and_is_gone(cluster):
         await cluster.until(lambda: tuple(last) in coordinator.reports.ended, 20.0)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_scaling_keeps_the_bindings_that_are_there(cluster):
     """Up: only the new replica is placed. Down: the highest retires. Up again: it is placed anew, under the same name."""
     async with cluster:
@@ -221,6 +227,7 @@ async def test_scaling_keeps_the_bindings_that_are_there(cluster):
         assert sum(row.count for row in log_rows(cluster, workload)) == 3
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_holder_beyond_the_count_waits_for_the_controllers_choice_unless_none_is_wanted(cluster):
     """No Instance object is taken away here."""
     async with cluster:
@@ -236,6 +243,7 @@ async def test_a_holder_beyond_the_count_waits_for_the_controllers_choice_unless
         await cluster.until(lambda: cluster.holders(first) == cluster.holders(last) == [], 10.0)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_without_a_quorum_it_says_so_and_goes_on_later(cluster):
     async with cluster:
         others = cluster.members[1:]
@@ -251,6 +259,7 @@ async def test_without_a_quorum_it_says_so_and_goes_on_later(cluster):
         await cluster.all_bound(workload, 90.0)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_chain_is_away_for_a_while(cluster):
     async with cluster:
         workload = await cluster.apply("web", 1)
@@ -261,6 +270,7 @@ async def test_the_chain_is_away_for_a_while(cluster):
         await cluster.all_bound(workload)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_appends_first_each_time_is_met_by_a_turn(cluster, monkeypatch):
     """Another member does as soon as a coordinator appends, and takes each turn that it can get."""
     monkeypatch.setattr(Ledger, "next_timestamp_s", property(lambda ledger: int(LoopClock().now_s())))
@@ -289,6 +299,7 @@ async def test_who_appends_first_each_time_is_met_by_a_turn(cluster, monkeypatch
         assert LOST_MAX <= len(lost) < 20
 
 
+@pytest.mark.long(in_ci=True)
 async def test_lost_messages_are_sent_again(cluster):
     async with cluster:
         cluster.network.afflict(Drop(protocol="round/1", times=10))
@@ -312,6 +323,7 @@ async def test_nobody_but_the_winner_is_given_the_resources(cluster):
 # disks that are full
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_append_whose_data_the_disk_does_not_take_waits_and_says_so(cluster, caplog):
     async with cluster:
         workload = await cluster.apply("web", 1)
@@ -396,6 +408,7 @@ async def requests_for(directory, replicas, *, unserved=()):
         return tally, [member.reports.history for member in cluster.members]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_requests_of_a_placement_do_not_grow_with_its_replicas(tmp_path):
     (few, _), (many, shown) = await requests_for(tmp_path / "few", 3), await requests_for(tmp_path / "many", 30)
     assert many.count("round/1", "round/2") <= few.count("round/1", "round/2") + 12, "the winner and its roles may differ"
@@ -403,12 +416,14 @@ async def test_the_requests_of_a_placement_do_not_grow_with_its_replicas(tmp_pat
     assert all(history.count("Placing") + history.count("Appending") >= 30 for history in shown)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_node_of_an_earlier_version_gets_each_message_alone(tmp_path):
     tally, shown = await requests_for(tmp_path / "old", 5, unserved=["pending/2", "round/2"])
     assert tally.count("pending/1") >= 10
     assert all(history.count("Placing") == 5 for history in shown)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_round_wakes_the_evaluators_and_cover_traffic_does_not(cluster):
     async with cluster:
         evaluators = [member.service.local.epoch.evaluator for member in cluster.members]

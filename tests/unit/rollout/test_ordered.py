@@ -77,6 +77,7 @@ def test_a_new_coordinator_leaves_those_below_the_partition_alone() -> None:
     assert next_step(db(2, generation=2), there) == RolloutStep(remove=("w-1-0",))
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=200, deadline=None)
 @given(st.integers(0, 4), st.integers(1, 4), OBSERVED, st.integers(0, 2**32), st.booleans())
 def test_it_comes_to_rest_without_two_of_one_number(

@@ -95,12 +95,14 @@ def check_step(desired: Desired, before: list[Observed], after: list[Observed], 
         assert available(left) >= min(floor, available(before)), "fewer available than promised"
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=300, deadline=None)
 @given(DESIRED, OBSERVED, st.integers(0, 2**32))
 def test_every_start_comes_to_rest_at_exactly_the_desired_replicas(desired: Desired, start: list[Observed], seed: int) -> None:
     settle(desired, start, seed)
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=200, deadline=None)
 @given(DESIRED, OBSERVED)
 def test_a_terminating_instance_is_left_alone(desired: Desired, start: list[Observed]) -> None:
@@ -214,6 +216,7 @@ def test_an_old_instance_makes_room_for_a_new_one_that_waits_for_its_port() -> N
     assert not plan(desired, [*old, elsewhere]).remove, "another workload's instance has the port there"
 
 
+@pytest.mark.long(in_ci=True)
 @given(DESIRED, st.data())
 def test_a_steady_workload_has_no_next_step_however_its_instances_fare(desired: Desired, data: st.DataObject) -> None:
     flags = {name: data.draw(st.booleans()) for name in ("ends", "paused", "ordered", "parallel", "is_over")}

@@ -83,6 +83,7 @@ def at(*providers: type[Standard]) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("node", providers, indirect=True)
 
 
+@pytest.mark.long(in_ci=True)
 @at(Standard, HeaderOnly, Dex, Okta, Entra, Google)
 @pytest.mark.parametrize("sign_in", [Node.by_browser, Node.by_device])
 async def test_a_person_signs_in_stays_and_is_out_five_minutes_after_the_deletion(node: Node, sign_in) -> None:
@@ -100,6 +101,7 @@ def test_the_five_minutes_cover_the_loops_pause_and_a_slow_answer() -> None:
     assert CONFIRM_S + UPKEEP_S + ANSWER_S <= 300
 
 
+@pytest.mark.long(in_ci=True)
 @at(Standard)
 async def test_a_renewal_that_hangs_delays_no_other_person(node: Node) -> None:
     sessions = []
@@ -116,6 +118,7 @@ async def test_a_renewal_that_hangs_delays_no_other_person(node: Node) -> None:
     assert [node.state(session) for session in sessions] == ["ended", "ended"]
 
 
+@pytest.mark.long(in_ci=True)
 @at(Dex)
 @pytest.mark.parametrize(
     ("body", "state"),
@@ -146,6 +149,7 @@ async def test_a_renewal_that_hangs_suspends_its_session(node: Node, monkeypatch
     assert node.state(session) == "suspended"
 
 
+@pytest.mark.long(in_ci=True)
 @at(Dex)
 async def test_a_visit_to_the_console_leaves_the_persons_other_sessions_alone(node: Node) -> None:
     *earlier, console = [await node.by_browser() for _ in range(3)]
@@ -158,6 +162,7 @@ async def test_a_visit_to_the_console_leaves_the_persons_other_sessions_alone(no
     assert [node.state(session) for session in earlier] == ["suspended", "suspended"]
 
 
+@pytest.mark.long(in_ci=True)
 @at(Dex)
 @pytest.mark.parametrize(("signs_in", "minutes", "state"), [("ada", 4, "works"), ("ada", 5, "ended"), ("bob", 4, "ended")])
 async def test_a_displaced_session_waits_a_minute_for_its_person(node: Node, signs_in: str, minutes: int, state: str) -> None:
@@ -172,6 +177,7 @@ async def test_a_displaced_session_waits_a_minute_for_its_person(node: Node, sig
     assert node.state(session) == state
 
 
+@pytest.mark.long(in_ci=True)
 @at(Standard)
 async def test_a_new_sign_in_revives_no_session_that_the_provider_has_revoked(node: Node) -> None:
     stolen = await node.by_browser()
@@ -181,6 +187,7 @@ async def test_a_new_sign_in_revives_no_session_that_the_provider_has_revoked(no
     assert [node.state(stolen), node.state(own)] == ["ended", "works"]
 
 
+@pytest.mark.long(in_ci=True)
 @at(Dex)
 async def test_sessions_that_0_8_0_has_stored_go_on(node: Node) -> None:
     sessions = [await node.by_browser(), await node.by_browser()]
@@ -194,6 +201,7 @@ async def test_sessions_that_0_8_0_has_stored_go_on(node: Node) -> None:
         await node.wait(minutes=1)
 
 
+@pytest.mark.long(in_ci=True)
 @at(Okta)
 async def test_the_node_remembers_where_the_secret_goes_and_reports_a_wrong_one(node: Node) -> None:
     await node.by_browser()
@@ -205,6 +213,7 @@ async def test_the_node_remembers_where_the_secret_goes_and_reports_a_wrong_one(
         await node.by_browser()
 
 
+@pytest.mark.long(in_ci=True)
 @at(Entra)
 async def test_a_person_with_too_many_groups_is_told(node: Node) -> None:
     assert (await node.by_browser()).warnings == ()

@@ -133,6 +133,7 @@ def test_a_reorg_takes_the_change_back(together: int) -> None:
     projection.close()
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(20))
 def test_readers_agree_whichever_empty_blocks_they_saw(seed: int) -> None:
     dice = random.Random(seed)

@@ -326,6 +326,7 @@ def flooded(logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch) -> Pa
     return logs.paths.stream("i", "web", "stdout")
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_flood_leaves_its_end_alone(logs: Logs, flooded: Path) -> None:
     kept = await read(logs)
     lines = kept.split()

@@ -174,6 +174,7 @@ def test_expired_promises_are_not_kept_for_ever() -> None:
     assert len(capacity._expired) == EXPIRED_MAX
 
 
+@pytest.mark.long(in_ci=True)
 @given(
     st.lists(
         st.tuples(st.sampled_from(["reserve", "confirm", "release", "wait"]), st.sampled_from("abcdef"), st.integers(0, 3000))

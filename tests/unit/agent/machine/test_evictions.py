@@ -62,6 +62,7 @@ def mounting(wanted: DesiredInstance, *volumes: Mapping[str, Any]) -> DesiredIns
     return replace(wanted, spec={**wanted.spec, "containers": [{**container, "volumeMounts": mounts}], "volumes": [*volumes]})
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_holds_too_much_is_ended_and_begins_anew(host: Any) -> None:
     await host.restart_agent()  # in virtual time
     host.want(asking(writing(host, 1, 9 * MB), 8 * MB), asking(writing(host, 2, 7 * MB), 8 * MB), writing(host, 3, 99 * MB))
@@ -155,6 +156,7 @@ async def test_what_has_ended_well_is_not_run_again(host: Any) -> None:
     assert (host.status().phase, host.count("start", host.id())) == ("Succeeded", 1)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_disk_runs_short(host: Any) -> None:
     """The images that nobody uses go first, then who holds most over its request, then the next: never who is within its own."""
     await host.restart_agent()  # in virtual time
@@ -186,6 +188,7 @@ async def test_the_disk_runs_short(host: Any) -> None:
     await host.until(lambda: len(host.running()) == 4, 301)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("short", [Pressure.MEMORY, Pressure.PIDS])
 async def test_the_machine_runs_out(host: Any, monkeypatch: pytest.MonkeyPatch, short: Pressure) -> None:
     """Who takes most beyond its request goes, then the next; who is within its own, or takes next to nothing, stays."""
@@ -217,6 +220,7 @@ async def test_the_machine_runs_out(host: Any, monkeypatch: pytest.MonkeyPatch, 
     assert not host.agent.given_up
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_brought_a_large_image_goes_before_who_wrote_less(host: Any) -> None:
     """And then the image, which nobody needs until its Instance begins anew."""
     await host.restart_agent()  # in virtual time

@@ -32,6 +32,7 @@ def names(host: Any) -> set[str]:
     return set(host.machine.images)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_longest_unused_go_until_there_is_room(host: Any) -> None:
     await used_one_after_the_other(host, 5)
     assert names(host) == {f"app:{number}" for number in range(1, 6)}
@@ -42,6 +43,7 @@ async def test_the_longest_unused_go_until_there_is_room(host: Any) -> None:
     assert host.running() == {host.id(5)}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_below_the_mark_nothing_goes(host: Any) -> None:
     await used_one_after_the_other(host, 3)
     host.machine.disk_used_bytes = HIGH_PERCENT * GIB - 1
@@ -61,6 +63,7 @@ async def test_what_is_used_imported_or_new_stays_however_full_it_is(host: Any) 
     assert names(host) == {"app:2", "veil.dev/imported:1"}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_image_that_went_is_fetched_again_when_it_is_wanted(host: Any) -> None:
     await used_one_after_the_other(host, 2)
     host.machine.disk_used_bytes = 86 * GIB
@@ -70,6 +73,7 @@ async def test_an_image_that_went_is_fetched_again_when_it_is_wanted(host: Any) 
     await host.until(lambda: host.status(1).phase == "Running")
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("error", [RuntimeUnavailable("away"), ContainerFailed("in use")])
 async def test_a_failure_is_no_end_of_it(host: Any, error: Exception) -> None:
     await used_one_after_the_other(host, 2)

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from veil.agent.machine.own_use import OwnUse, memory_of
 from veil.runtime.sockets import listener
 
@@ -29,6 +31,7 @@ def daemon(path: Path, mib: int) -> Iterator[int]:
         process.kill()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_what_it_and_its_children_and_its_daemon_use(tmp_path: Path) -> None:
     """The most that was seen stays: what rests will want it again."""
     own = OwnUse()

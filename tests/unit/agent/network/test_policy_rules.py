@@ -89,6 +89,7 @@ def test_workloads_with_the_same_rules_share_them() -> None:
     assert (made.chains.count("chain"), len(made.leaving), len(made.entering)) == (2, 198, 198)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("count", "closed"), [(RULES_MAX * ADDRESSES_A_RULE // 2, ()), (RULES_MAX * ADDRESSES_A_RULE, ("large",))]
 )

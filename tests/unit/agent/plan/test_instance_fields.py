@@ -98,6 +98,7 @@ def change(part: Any, path: list[str], kind: dict[str, Any]) -> bool:
     return True
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("path", [path for path in LEAVES if not path.startswith(tuple(ELSEWHERE))])
 def test_every_field_of_the_template_counts(path: str) -> None:
     template = copy.deepcopy(FULL)

@@ -67,6 +67,7 @@ def is_refused(answer: tuple[int, str]) -> bool:
     return answer[0] == 403 and "PodSecurity" in answer[1]
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", ["Pod", "Job", "CronJob", "Workload", "Deployment", "StatefulSet", "DaemonSet"])
 async def test_editors_need_the_label_and_operators_do_not(api: Asker, kind: str) -> None:
     objects = [manifest(kind, **fields) for fields in OF_MACHINE]

@@ -68,6 +68,7 @@ async def test_a_cheat_in_one_run_is_caught_exactly_if_that_run_is_not_kept(tmp_
     assert set(caught) == {True, False}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_wrong_part_is_caught_by_the_replay_or_by_the_known_answer(tmp_path: Path) -> None:
     kept = set()
     for seed in range(6):
@@ -97,6 +98,7 @@ async def test_an_invalid_message_to_one_dealer_convinces_the_other(tmp_path: Pa
         await assert_convicted(outcome, dealer, anna, "sent an invalid point")
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(
     ("kind", "says", "words"),
     [
@@ -284,6 +286,7 @@ async def test_a_dealer_that_is_kept_waiting_says_for_whom(tmp_path: Path) -> No
     assert "without" not in at_anna.hint
 
 
+@pytest.mark.long(in_ci=True)
 async def test_two_cheats_cannot_convict_the_honest_dealer_with_any_exhibits(tmp_path: Path) -> None:
     """They have all of anna's headers up to her signature, sign what they like, and even know her seed of the kept run."""
     table = DealersTable(tmp_path)
@@ -333,6 +336,7 @@ async def _unchecked(self, header: SignedHeader) -> bool:
     return True
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", range(30))
 @pytest.mark.simulation
 async def test_whatever_two_cheats_show_to_whom_no_honest_dealer_is_convicted(tmp_path: Path, seed: int) -> None:

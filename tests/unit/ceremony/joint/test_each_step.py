@@ -122,6 +122,7 @@ async def test_a_dealer_without_a_usable_header_is_named_and_nothing_is_lost(
         assert len({ceremony for ceremony, _ in anna.signed}) == 1, "the same attempt went on"
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_dealer_that_gives_up_is_named_at_once(tmp_path: Path, kind: StepKind) -> None:
     table = table_for(tmp_path, kind)
@@ -138,6 +139,7 @@ async def test_a_dealer_that_gives_up_is_named_at_once(tmp_path: Path, kind: Ste
         assert ("go on without cleo" in outcome.hint) == (kind in EXPOSED)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", ["play", "again", "part"])
 @pytest.mark.parametrize(
     ("instead", "words"),
@@ -176,6 +178,7 @@ async def test_a_malformed_header_convicts(tmp_path: Path, kind: StepKind, reade
         await assert_convicted(outcome, dealer, cleo, "malformed")
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in ("reopen", "done")])
 async def test_two_headers_for_one_step_convict(tmp_path: Path, kind: StepKind) -> None:
     """The second is as well-formed as the step allows. Nothing follows the last steps, where a second header changes nothing."""
@@ -194,6 +197,7 @@ async def test_two_headers_for_one_step_convict(tmp_path: Path, kind: StepKind) 
         await assert_convicted(outcome, dealer, cleo)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "reopen"])
 async def test_a_header_that_one_honest_dealer_has_reaches_the_other(tmp_path: Path, kind: StepKind) -> None:
     """Otherwise a cheat could have anna wait for bert after the pick, and be advised to go on without him."""

@@ -39,6 +39,7 @@ DIFFERENCES: dict[str, tuple[Any, str]] = {
 }
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("dealers", [2, 3, 5])
 async def test_honest_dealers_end_with_the_same_signed_epoch(tmp_path: Path, dealers: int) -> None:
     table = DealersTable(tmp_path, dealers, runs=3)
@@ -82,6 +83,7 @@ async def test_all_are_told_which_term_differs(tmp_path: Path, term: str) -> Non
     assert_names(odd, TermsDiffer, anna, bert)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_corrected_command_is_not_refused_for_the_greeting_of_the_last(tmp_path: Path) -> None:
     table = DealersTable(tmp_path)
     anna, bert, cleo = table.dealers
@@ -102,6 +104,7 @@ async def test_a_dealer_that_the_others_do_not_list_is_told_so(tmp_path: Path) -
     assert outcome.message in cleo.lines, "it is said at once, and not only when the time is over"
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
@@ -131,6 +134,7 @@ async def test_a_dealer_that_does_not_join_is_named(tmp_path: Path, fault: str, 
     await table.finish()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_dealer_may_start_afresh_until_all_are_bound(tmp_path: Path) -> None:
     table = DealersTable(tmp_path)
     anna, bert, cleo = table.dealers
@@ -141,6 +145,7 @@ async def test_a_dealer_may_start_afresh_until_all_are_bound(tmp_path: Path) -> 
     table.assert_finished(*await table.run(bert, cleo), await waiting)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_giving_up_deletes_the_seeds_and_tells_the_others(tmp_path: Path) -> None:
     table = DealersTable(tmp_path)
     anna, bert, cleo = table.dealers
@@ -188,6 +193,7 @@ async def test_a_bound_dealer_refuses_other_terms_and_keeps_its_attempt(tmp_path
     await table.finish()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_next_ceremony_does_not_strand_a_dealer_that_is_late_in_the_last(tmp_path: Path) -> None:
     table = DealersTable(tmp_path, 2)
     anna, bert = table.dealers

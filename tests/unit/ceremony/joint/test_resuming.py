@@ -39,6 +39,7 @@ async def test_a_kill_at_any_write_loses_nothing(tmp_path: Path, first: int) -> 
     assert write > 100
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_kill_at_any_write_of_a_verdict_loses_neither_it_nor_the_accusation(tmp_path: Path) -> None:
     def cheated(name: str) -> DealersTable:
         table = DealersTable(tmp_path / name, 2)
@@ -55,6 +56,7 @@ async def test_a_kill_at_any_write_of_a_verdict_loses_neither_it_nor_the_accusat
         assert anna.post_named("accusation")
 
 
+@pytest.mark.long(in_ci=True)
 async def test_all_dealers_go_on_after_their_nodes_have_lost_every_post(tmp_path: Path) -> None:
     undisturbed = await DealersTable(tmp_path / "whole").finish()
     table = DealersTable(tmp_path / "stopped")
@@ -93,6 +95,7 @@ async def test_a_dealer_never_sends_two_answers_from_one_seed(tmp_path: Path, ki
     assert not any(content.startswith(b"changed") for content, _ in anna.posts.values())
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_slow_dealer_gets_the_patience_for_each_run_that_it_checks(tmp_path: Path) -> None:
     table = DealersTable(tmp_path, runs=6)
     for dealer in table.dealers:

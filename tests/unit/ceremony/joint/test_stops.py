@@ -48,6 +48,7 @@ async def signed_in_attempt(directory: Path, seed: int) -> int | None:
     return None
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("defended", [True, pytest.param(False, marks=pytest.mark.long)])
 async def test_no_series_of_attempts_gives_a_cheat_more_than_its_first_chance(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, defended: bool
@@ -58,6 +59,7 @@ async def test_no_series_of_attempts_gives_a_cheat_more_than_its_first_chance(
     assert (found == {0, None}) if defended else (found - {0, None})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("kind", ["coin", "open"])
 @pytest.mark.parametrize("end", ["given up", "forgotten"])
 async def test_a_new_ceremony_refuses_the_dealer_that_stopped_until_its_record_is_deleted(

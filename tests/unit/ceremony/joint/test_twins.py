@@ -77,6 +77,7 @@ async def test_each_dealer_lacks_one_seed_and_no_post_has_any(tmp_path: Path) ->
     assert not [seed for seed in (*own, *every) if seed in posted]
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(
     ("number", "pair", "what"),
     [
@@ -100,6 +101,7 @@ async def test_every_deviation_of_one_dealer_convicts_it(tmp_path: Path, number:
             assert type(await dealer.command()) is DealerCheated
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("kind", ["play", "digest"])
 async def test_a_payload_counts_only_with_the_digest_of_both_twins(tmp_path: Path, kind: str) -> None:
     undisturbed = await twins(tmp_path / "whole").finish()
@@ -111,6 +113,7 @@ async def test_a_payload_counts_only_with_the_digest_of_both_twins(tmp_path: Pat
     assert await table.finish() == undisturbed
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", ["play", "digest", "answer", "sign"])
 @pytest.mark.parametrize("readers", [(0, 1), (1,)], ids=["to both", "to bert alone"])
 @pytest.mark.parametrize("last", [lambda said: (), lambda said: (bytes(len(said)),)], ids=["short", "false"])
@@ -136,6 +139,7 @@ async def test_opening_another_seed_convicts(tmp_path: Path) -> None:
     await assert_convicted((await table.run())[0], anna, cleo, "another seed")
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_dealer_that_stops_is_named_and_may_come_again(tmp_path: Path, kind: str) -> None:
     table = twins(tmp_path)
@@ -194,6 +198,7 @@ async def test_a_kill_at_any_write_saves_no_cheat(tmp_path: Path) -> None:
     assert write > 30
 
 
+@pytest.mark.long(in_ci=True)
 async def test_twins_go_on_after_their_nodes_have_lost_every_post(tmp_path: Path) -> None:
     undisturbed = await twins(tmp_path / "whole").finish()
     table = twins(tmp_path)

@@ -139,6 +139,7 @@ async def test_a_chain_that_mines_when_it_likes_is_looked_at_evenly(far: bool, e
     assert pace.pause_s == pytest.approx(pause_s)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("mean_s", [0.5, 1.5, 2.5, 6, 30])
 async def test_a_local_block_that_nobody_announced_is_seen_within_half_a_second(mean_s: float) -> None:
     times, dice = [0.0], random.Random(7)

@@ -20,6 +20,7 @@ from veil.types import Digest, Epoch, Generation, ObjectId, Shard
 from veil.wire.objects import object_id
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(SEED, SEED + 6))
 async def test_it_equals_a_fresh_replay(chains: list[FakeChain], tmp_path: Path, seed: int) -> None:
     """Random histories with reorgs, followed with stops: the same rows as a replay from the first block."""

@@ -112,6 +112,7 @@ def followed(chain: FakeChain, blocks: int, block_s: float, *, batches: int = 1)
     return projection
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("batches", [1, 3])
 @pytest.mark.parametrize(
     ("block_s", "deepest"), [(0.25, 4 * UNDO_S), (2, UNDO_S // 2), (12, UNDO_S // 12), (60, UNDO_BLOCKS), (UNDO_S, UNDO_BLOCKS)]

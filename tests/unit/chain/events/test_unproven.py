@@ -40,6 +40,7 @@ def test_what_follows_something_else_is_not_used(registry: Address, tip: int, he
     assert Unproven(tmp_path / "unproven", registry).recall(tip, head) == ([], tip)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_file_that_is_cut_off_is_good_up_to_there(tmp_path: Path) -> None:
     path = tmp_path / "unproven"
     kept(path)

@@ -62,6 +62,7 @@ def named(path: Path, *entries: dict[str, str]) -> Path:
     return changed
 
 
+@pytest.mark.long(in_ci=True)
 def test_busybox_is_loaded_as_examples_and_old_manifests_name_it(machine: FakeMachine, load: Load) -> None:
     assert load("busybox") == (0, f"{EXAMPLES_IMAGE} loaded\n{BUSYBOX_IMAGE} loaded\n")
     assert set(machine.images) == {EXAMPLES_IMAGE, BUSYBOX_IMAGE}
@@ -90,6 +91,7 @@ def test_an_archive_says_what_it_is_called(
     assert list(machine.images) == [name]
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_cannot_be_loaded_is_refused_with_what_to_do(machine: FakeMachine, load: Load, tmp_path: Path) -> None:
     nameless = named(tmp_path / "a.tar", {"org.opencontainers.image.ref.name": "2"})
     code, said = load(str(nameless))

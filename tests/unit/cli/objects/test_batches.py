@@ -71,6 +71,7 @@ async def test_what_kubectl_would_read_otherwise_is_told(veil: Veil, served: Fak
     assert applied(served) == ["modes"]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_they_go_together_and_are_told_in_their_order(
     veil: Veil, served: FakeNode, tmp_path: Path, slow_first: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +154,7 @@ def failing(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> dict[str, list
     return errors
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_failure_keeps_no_other_object_back_and_is_named(
     veil: Veil, tmp_path: Path, failing: dict[str, list[VeilError]]
 ) -> None:
@@ -169,6 +171,7 @@ async def test_a_failure_keeps_no_other_object_back_and_is_named(
     assert sorted(again.out.splitlines()) == sorted((told(rest, "unchanged") + told([*failing], "created")).splitlines())
 
 
+@pytest.mark.long(in_ci=True)
 async def test_what_was_slow_for_a_moment_fails_nothing(veil: Veil, tmp_path: Path, failing: dict[str, list[VeilError]]) -> None:
     failing |= {name: [MeshUnavailable("busy")] for name in NAMES[:8]}
     path = manifest(tmp_path, [a_workload(name) for name in NAMES])
@@ -183,6 +186,7 @@ async def test_the_same_warning_is_printed_once(veil: Veil, tmp_path: Path) -> N
     assert (done.code, done.err.count("warning: "), done.err.count("spec.template.network")) == (0, 1, 1)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_when_all_fails_it_ends_and_names_what_was_not_begun(
     veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -258,6 +262,7 @@ main()
 """`veil`, of which the test can see how many answers it has."""
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_interruption_tells_what_was_done_and_waits_for_nobody(
     veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,6 +19,7 @@ def file_of(folder: Path, obj: Obj) -> str:
     return str(path)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(("there", "other"), list(permutations(API_VERSIONS, 2)))
 async def test_another_kind_is_refused_or_not_found(veil: Veil, served: FakeNode, tmp_path: Path, there: str, other: str) -> None:
     own, file = (file_of(tmp_path, a_pod_owner(kind)) for kind in (there, other))

@@ -61,6 +61,7 @@ def check(spec: CircuitSpec, levels: Sequence[int], drawn: int, parameters: Para
     assert (sum(marks), np.dot(marks, tied), none_fits) == (*[min(spec.marks, sum(tied))] * 2, expected)
 
 
+@pytest.mark.long(in_ci=True)
 def test_each_keeps_as_many_of_the_tied_marks_as_it_asks_for() -> None:
     rng = random.Random(SEED)
     for spec, case in itertools.product(SPECS, range(12)):
@@ -76,6 +77,7 @@ def test_four_candidates_get_the_reference_for_all_levels_and_draws() -> None:
         check(spec, levels, drawn)
 
 
+@pytest.mark.long(in_ci=True)
 def test_no_phases_make_more_marks() -> None:
     rng = random.Random(SEED)
     for spec in SPECS * 4:

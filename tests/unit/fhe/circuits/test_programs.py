@@ -50,6 +50,7 @@ def test_each_takes_the_stated_look_ups_and_noise(parameters: Parameters) -> Non
     assert summed == keyset.SUMMED
 
 
+@pytest.mark.long(in_ci=True)
 def test_each_is_its_reference_on_random_levels() -> None:
     """Many ties, few ties, and mostly those without room."""
     print(f"seed {SEED}")
@@ -74,6 +75,7 @@ def test_each_is_its_reference_at_every_boundary(spec: CircuitSpec) -> None:
             check(spec, levels, finers)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_order_of_three_is_its_reference_for_all_scores(profile) -> None:
     """With finer levels of each kind that is kept, at every place."""

@@ -3,6 +3,8 @@
 import itertools
 import random
 
+import pytest
+
 from veil.fhe.circuits import clear, layout, tables
 from veil.fhe.circuits.pairs_clear import RANKED_FINER
 from veil.fhe.circuits.spec import CircuitSpec
@@ -16,6 +18,7 @@ GIB = 1 << 30
 NOTHING = ENCODING.slots(Figures(**dict.fromkeys(Figures.__slots__, 0)))
 
 
+@pytest.mark.long(in_ci=True)
 def test_it_marks_the_fullest_node_that_fits() -> None:
     rng = random.Random(11)
     for _ in range(200):

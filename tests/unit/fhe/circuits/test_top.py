@@ -86,6 +86,7 @@ def test_the_smallest_set_of_levels_with_enough_candidates_is_marked(scores: lis
     assert order_of("top", bits, 4) == [place for place in range(4) if bits[place]]
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("count", [2, 3, 4, 5])
 def test_few_candidates_get_the_reference_for_every_honest_sum(count: int) -> None:
     """Sums from 12 on pass the padding bit once they are shifted."""
@@ -94,6 +95,7 @@ def test_few_candidates_get_the_reference_for_every_honest_sum(count: int) -> No
             assert run(levels, marks)[0] == reference(levels, marks), (levels, marks)
 
 
+@pytest.mark.long(in_ci=True)
 def test_every_size_gets_the_reference_and_takes_the_stated_look_ups() -> None:
     """Among the cases, every count is as large as it can be, just enough, and just too small."""
     rng = random.Random(SEED)
@@ -106,6 +108,7 @@ def test_every_size_gets_the_reference_and_takes_the_stated_look_ups() -> None:
             assert run(levels, spec.marks) == (reference(levels, spec.marks), lookups(spec, "flooded")), (spec.name, levels)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(("honest", "liars"), [(1, 2), (2, 1), (2, 2), (3, 1), (3, 2), (1, 5), (2, 4)])
 def test_liars_give_the_others_only_what_honest_levels_would(honest: int, liars: int) -> None:
     """Each of a liar's three look-ups gives what it likes. Only the number of ones in each step matters to the others."""

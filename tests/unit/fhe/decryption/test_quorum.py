@@ -54,6 +54,7 @@ def named_by_hand(found: dict[Subset, list[int] | None]) -> set[int]:
     return set.intersection(*deviating) if deviating else set()
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("threshold", [1, 2, 3, 4])
 def test_one_liar_never_changes_a_checked_bit(threshold: int, rng: random.Random) -> None:
     seen: Counter[str] = Counter()

@@ -34,6 +34,7 @@ def asking(table: np.ndarray) -> TableSelector:
     return found
 
 
+@pytest.mark.long(in_ci=True)
 def test_it_selects_sums_and_finer_levels_within_the_stated_noise() -> None:
     print(f"seed {SEED}")
     generator = np.random.default_rng(SEED)
@@ -91,6 +92,7 @@ def second_opinion(demand: np.ndarray, table: np.ndarray) -> tuple[list[int], li
     return mask, [sum(parts) % 2**64 for parts in zip(constant, [-one for one in of_ones], met[1], strict=True)]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("content", ["random", "lowest", "highest"])
 def test_the_product_is_exact_for_any_content(content: str) -> None:
     """Also where all digits are as large as they can be, and whatever else is selected from in the same call."""

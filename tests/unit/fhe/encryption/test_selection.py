@@ -29,6 +29,7 @@ def selector(slots: tuple[int, ...]) -> selection.Selector:
     return selection.Selector(vectors.open_demand(selection.encrypt_demand(KEY, slots), KEY.name))
 
 
+@pytest.mark.long(in_ci=True)
 def test_thousands_of_products_are_right_and_within_the_stated_noise() -> None:
     """As many slots as can be, at both ends, next to each other, far apart, one alone: the noise is largest for neighbours."""
     print(f"seed {SEED}")

@@ -22,7 +22,7 @@ from veil.fhe.joint.parts import JointKeys, add_up
 from veil.fhe.joint.run import DealerRun, MessageInvalid, check_message, play
 from veil.types import Secret
 
-DEALERS = [2, 5]
+DEALERS = [2, pytest.param(5, marks=pytest.mark.long(in_ci=True))]
 
 
 @cache
@@ -130,6 +130,7 @@ def test_any_threshold_of_members_has_the_secret_in_its_boxes_and_one_member_has
     assert min(shares[0].values) > 1 << 64
 
 
+@pytest.mark.long(in_ci=True)
 def test_every_dealer_has_a_say_in_the_seed_of_two_members() -> None:
     _, keys = made(3)
     name, pieces = PublicKey.from_bytes(keys.public_key).name, pieces_of(keys, 1)
@@ -165,6 +166,7 @@ def test_a_run_gives_the_same_bytes_on_every_machine() -> None:
     assert hashlib.sha256(b"".join(written)).hexdigest() == "4491ff432f2f566e8b05dc28aa2584db975e1853b116d4fe84bfea54167a0dbf"
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_same_seed_gives_other_secrets_in_another_run() -> None:
     assert 0.45 < (played(small_terms(2, b"another")).secret(0) == made(2)[0].secret(0)).mean() < 0.55
 
@@ -181,6 +183,7 @@ def test_a_message_of_another_size_names_its_sender(step: int) -> None:
 
 
 @pytest.mark.parametrize("step", [0, 1])
+@pytest.mark.long(in_ci=True)
 def test_a_point_outside_the_group_names_its_sender_and_leaves_the_run_as_it_was(step: int) -> None:
     before, _ = made(3)
     runs = [DealerRun(before.terms, dealer, b"seed") for dealer in range(3)]

@@ -38,6 +38,7 @@ def test_the_two_pads_of_a_bit_have_no_common_difference() -> None:
     assert len(set((zero ^ one).tolist())) == COUNT
 
 
+@pytest.mark.long(in_ci=True)
 def test_no_pad_serves_two_purposes_or_two_pairs() -> None:
     pads = [connected(name)[0].pads(use, ALL, 8) for name in (b"pair", b"other") for use in (b"use", b"other")]
     assert len({row for one in pads for row in rows(one, 8)}) == 4 * COUNT

@@ -34,6 +34,7 @@ def made() -> Made:
     return make(KEY, OWN, NARROW)
 
 
+@pytest.mark.long(in_ci=True)
 def test_members_take_it_and_a_wide_one_is_none(made: Made) -> None:
     assert check(KEY, OWN, made.content, NARROW) == made.pads
     wide = make(KEY, OWN).content
@@ -44,6 +45,7 @@ def test_members_take_it_and_a_wide_one_is_none(made: Made) -> None:
         check(KEY, b"cluster|another", made.content, NARROW)
 
 
+@pytest.mark.long(in_ci=True)
 def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -> None:
     text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
     assert PublicKeyEncryptor(KEY.to_bytes(), text).check_pads(OWN, made.content) == made.pads
@@ -83,6 +85,7 @@ def second_opinion(pads: np.ndarray, shown: PadProof) -> bool:
     return accepts(KEY.to_bytes(), OWN, sent, shown.seed, answers, bounded=False)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_pad_with_a_bit_of_the_key_is_found_unless_the_challenge_leaves_it_out(monkeypatch: pytest.MonkeyPatch) -> None:
     """Here with two rows instead of 128, so that one of four gets by. The two verifiers agree each time."""
     monkeypatch.setattr(proof, "ROWS", 2)
@@ -100,6 +103,7 @@ def test_a_pad_with_a_bit_of_the_key_is_found_unless_the_challenge_leaves_it_out
         assert len(taken) < 150
 
 
+@pytest.mark.long(in_ci=True)
 def test_answers_do_not_lean_towards_what_they_hide(monkeypatch: pytest.MonkeyPatch) -> None:
     """Blinds alone would, by half of a deviation here: what is thrown away is what evens it out."""
     deviation = BOUNDS_128.deviations[0]

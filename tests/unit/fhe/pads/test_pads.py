@@ -34,6 +34,7 @@ def phases(vector: bytes) -> np.ndarray:
     return body - ring.negacyclic_product(mask, SECRET)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_difference_under_a_pad_is_a_ciphertext_of_the_table(made: Made) -> None:
     encoding = default_encoding()
     for place, cpu_milli in enumerate((0, 700, 64_000)):
@@ -67,6 +68,7 @@ def test_both_verifiers_take_an_honest_batch(made: Made) -> None:
     assert accepts_batch(KEY.to_bytes(), OWN, made.content)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_batch_counts_for_its_maker_and_its_key_alone(made: Made) -> None:
     others = publickey.generate(SECRET, 2.0**-49.9, 3)
     for key, context in ((KEY, b"cluster|another"), (others, OWN)):
@@ -74,6 +76,7 @@ def test_a_batch_counts_for_its_maker_and_its_key_alone(made: Made) -> None:
             check(key, context, made.content)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("at", [0, 6, 20, 32, 4_000_000, 6_291_488, 6_291_520, 7_340_096, 10_485_824, BATCH_BYTES - 1])
 def test_one_changed_byte_anywhere_is_noticed(made: Made, at: int) -> None:
     """In the header, the pads, the seed, each part of the answers."""
@@ -108,6 +111,7 @@ def second_opinion(pads: np.ndarray, shown: PadProof) -> bool:
     return accepts(KEY.to_bytes(), OWN, [(pad[0].tolist(), pad[1].tolist()) for pad in pads], shown.seed, answers)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_pad_with_a_bit_of_the_key_gets_by_once_in_two_to_the_rows(monkeypatch: pytest.MonkeyPatch) -> None:
     """With two rows instead of 128: when the challenge leaves it out of both. The two verifiers agree each time."""
     monkeypatch.setattr(proof, "ROWS", 2)
@@ -122,6 +126,7 @@ def test_a_pad_with_a_bit_of_the_key_gets_by_once_in_two_to_the_rows(monkeypatch
         assert len(taken) < 150, "one of four tries should get by"
 
 
+@pytest.mark.long(in_ci=True)
 def test_both_verifiers_refuse_the_same_malformed_proofs(monkeypatch: pytest.MonkeyPatch) -> None:
     """Any part changed by any amount, and answers at and past the bounds."""
     print(f"seed {SEED}")
@@ -150,6 +155,7 @@ def test_both_verifiers_refuse_the_same_malformed_proofs(monkeypatch: pytest.Mon
         assert not second_opinion(changed, other)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("sign", [-1, 1])
 @pytest.mark.parametrize(
     ("part", "log2", "kept"),

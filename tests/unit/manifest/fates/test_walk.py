@@ -203,6 +203,7 @@ def walked(form: KubernetesForm, seen: set[str] | None) -> Walk:
     return walk
 
 
+@pytest.mark.long(in_ci=True)
 def test_every_field_has_a_fate() -> None:
     seen: set[str] = set()
     walks = [walked(form, seen) for form in FORMS if form.message]

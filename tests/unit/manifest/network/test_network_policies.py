@@ -182,6 +182,7 @@ def test_more_than_a_message_holds_opens_nothing() -> None:
     decode(encode(said), NamespacePolicies)
 
 
+@pytest.mark.long(in_ci=True)
 def test_random_policies_never_open_what_one_of_them_alone_would_not() -> None:
     """Whoever is let through two policies is let through by a rule of one of them."""
     print(f"SEED={SEED}")

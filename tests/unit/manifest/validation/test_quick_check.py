@@ -82,6 +82,7 @@ def places(value: Any) -> list[tuple[Any, Any]]:
     return [(value, key) for key in keys] + [place for key in keys for place in places(value[key])]
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("kind", [*KINDS, *FILE_KINDS])
 def test_it_agrees_with_jsonschema(kind: str) -> None:
     seen = {True: 0, False: 0}

@@ -362,6 +362,7 @@ KEYS = st.sampled_from(["kind", "apiVersion", "metadata", "spec", "name", "templ
 LEAVES = st.none() | st.booleans() | st.integers() | st.text(max_size=5)
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=100, deadline=None)
 @given(st.recursive(LEAVES, lambda inner: st.lists(inner) | st.dictionaries(KEYS, inner)))
 def test_any_json_is_refused_in_words(obj: Any) -> None:

@@ -60,6 +60,7 @@ def test_mdns_is_no_part_of_what_is_always_left_out() -> None:
     assert MDNS not in UNUSED
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_daemon_is_imported_without_what_is_left_out() -> None:
     code = """
 import sys, trio

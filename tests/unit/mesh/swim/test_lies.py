@@ -132,6 +132,7 @@ def test_one_organisation_cannot_crowd_out_the_accusers_of_others(simulate):
     assert network.seen(network.peers[0], victim) is PeerState.DEAD
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("defended", [True, False])
 @pytest.mark.parametrize("organisations", ["abccc", "abcde", "aaaaa"])
 def test_a_member_that_reaches_the_accused_never_holds_it_dead(network, monkeypatch, organisations, defended):

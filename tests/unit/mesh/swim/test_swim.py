@@ -17,12 +17,14 @@ pytestmark = pytest.mark.simulation
 ALIVE, SUSPECT, DEAD, LEFT = PeerState.ALIVE, PeerState.SUSPECT, PeerState.DEAD, PeerState.LEFT
 
 
+@pytest.mark.long(in_ci=True)
 def test_everybody_who_starts_is_seen_alive_by_all_within_a_second(simulate):
     network = simulate(30)
     network.run(1)
     assert all(network.states(peer) == {ALIVE} for peer in network.peers)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_death_is_seen_by_all_and_nobody_else_dies(simulate):
     network = simulate(30)
     network.run(10)
@@ -47,6 +49,7 @@ def test_the_local_preset_sees_a_death_among_three_within_five_seconds(simulate)
     assert network.states(victim) == {DEAD}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", [1, 2])
 def test_ten_percent_loss_kills_nobody(simulate, seed):
     network = simulate(30, seed=seed, loss=0.1)
@@ -54,6 +57,7 @@ def test_ten_percent_loss_kills_nobody(simulate, seed):
     assert network.deaths() == []
 
 
+@pytest.mark.long(in_ci=True)
 def test_an_idle_network_costs_two_messages_a_second_and_member_whatever_its_size(simulate):
     network = simulate(30)
     network.run(10)
@@ -196,6 +200,7 @@ def test_one_struck_off_is_forgotten(simulate):
     assert network.swims[peer].receive(struck, SwimFrame(kind="pull"), network.now_s) == []
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_killed_process_is_seen_dead_by_all_in_half_the_time_of_a_silent_one(simulate):
     network = simulate(30, settled=True)
     network.run(10)
@@ -231,6 +236,7 @@ def test_whose_connections_break_all_at_once_and_are_made_again_is_not_declared_
     assert network.deaths() == []
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_connection_that_was_made_again_is_no_hint_any_more(simulate):
     network = simulate(30)
     network.run(10)
@@ -248,6 +254,7 @@ def test_a_connection_that_was_made_again_is_no_hint_any_more(simulate):
     assert network.states(victim) == {DEAD}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("hurried", [True, False], ids=["", "by gossip alone"])
 def test_who_comes_is_known_to_all_within_two_intervals_of_gossip(simulate, monkeypatch, hurried):
     if not hurried:
@@ -283,6 +290,7 @@ def test_members_who_meet_one_after_the_other_suspect_nobody_meanwhile(simulate,
     assert bool(suspected) is not patient
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("probes", ["who has met", "all"])
 def test_where_everybody_has_met_a_few_they_watch_each_other_and_a_death_is_seen_by_all(monkeypatch, probes):
     if probes == "all":
@@ -302,6 +310,7 @@ def test_where_everybody_has_met_a_few_they_watch_each_other_and_a_death_is_seen
         assert network.run(2 * LAN.probe_interval_s + shortest_s + 3, lambda: network.states(victim) == {DEAD})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("starting", [awareness.STARTING, 0])
 def test_who_all_start_at_once_in_slow_machines_do_not_suspect_each_other(simulate, monkeypatch, starting):
     monkeypatch.setattr(awareness, "STARTING", starting)
@@ -330,6 +339,7 @@ def test_a_first_connection_that_was_refused_is_no_hint(simulate):
     assert entry.link == "cut"
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_broken_connection_makes_nobody_dead(simulate):
     network = simulate(30)
     network.run(10)
@@ -340,6 +350,7 @@ def test_one_broken_connection_makes_nobody_dead(simulate):
     assert network.states(victim) == {ALIVE}
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_same_seed_gives_the_same_run_and_another_seed_another(simulate):
     def run(seed: int):
         network = simulate(20, seed=seed, loss=0.1, settled=True)
@@ -352,6 +363,7 @@ def test_the_same_seed_gives_the_same_run_and_another_seed_another(simulate):
     assert run(1) != run(2)
 
 
+@pytest.mark.long(in_ci=True)
 def test_three_hundred_members_see_a_death_within_the_bound_of_the_formula():
     network = Network(300, settled=True)
     network.run(2)

@@ -50,6 +50,7 @@ async def seen(tab: Tab) -> set[str]:
     return {one["metadata"]["namespace"] for one in listed["items"]}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_two_who_sign_in_at_once_see_each_what_is_theirs(scene: Scene) -> None:
     address = await scene.listener.open()
     async with Tab(address, scene.trusted) as first, Tab(address, scene.trusted) as second:
@@ -60,6 +61,7 @@ async def test_two_who_sign_in_at_once_see_each_what_is_theirs(scene: Scene) -> 
         assert {namespace: await seen(tab) for namespace, tab in tabs.items()} == {one: {one} for one in tabs}
 
 
+@pytest.mark.long(in_ci=True)
 async def test_one_account_has_one_socket_however_often_it_comes(scene: Scene) -> None:
     accounts = [Address(one.address) for one in VIEWERS.values()] * 3
     sockets = await asyncio.gather(*map(scene.listener._guests.socket_of, accounts))
@@ -67,6 +69,7 @@ async def test_one_account_has_one_socket_however_often_it_comes(scene: Scene) -
     assert len({*sockets}) == 2
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_log_that_is_followed_ends_with_the_right_to_view_it(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     """Before its next line, and soon where nothing more comes."""
     monkeypatch.setattr(api_logs, "LOOK_S", 0.05)
@@ -100,6 +103,7 @@ async def test_a_guest_is_told_no_figures_of_the_node(scene: Scene) -> None:
         assert (await session.get("http://node/readyz")).status == 200
 
 
+@pytest.mark.long(in_ci=True)
 async def test_of_too_many_guests_one_without_a_session_leaves_its_socket(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(account_sockets, "GUESTS_MAX", 1)
     first, second = (Address(one.address) for one in VIEWERS.values())

@@ -45,6 +45,7 @@ async def names(tab: Tab, path: str) -> list[str]:
     return [item["metadata"]["name"] for item in (await (await tab.ask(path)).json())["items"]]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_whoever_has_the_token_may_do_what_it_may(scene: Scene, tab: Tab) -> None:
     ways = await (await tab.ask("/session")).json()
     assert (ways["node"], len(ways["token"])) == ("berlin", 8)
@@ -61,6 +62,7 @@ async def test_whoever_has_the_token_may_do_what_it_may(scene: Scene, tab: Tab) 
     assert (await tab.ask(WORKLOADS.path("default"), **{KEY_HEADER: ""})).status == 401, "half a session"
 
 
+@pytest.mark.long(in_ci=True)
 async def test_other_origins_names_and_frames_are_refused_here_too(scene: Scene, tab: Tab) -> None:
     await tab.enter({"token": scene.endpoint.token().reveal().decode()})
     port = tab.origin.rpartition(":")[2]
@@ -77,6 +79,7 @@ async def test_other_origins_names_and_frames_are_refused_here_too(scene: Scene,
         assert "BEGIN" in await socket.receive_str(timeout=20)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_account_without_rights_stays_outside(scene: Scene, tab: Tab) -> None:
     for rights in (Right.NONE, Right.WRITE):
         scene.grant(rights)
@@ -92,6 +95,7 @@ async def test_an_account_without_rights_stays_outside(scene: Scene, tab: Tab) -
     assert (await tab.enter(late)).status == 403
 
 
+@pytest.mark.long(in_ci=True)
 async def test_who_may_view_a_namespace_sees_that_and_changes_nothing(scene: Scene, tab: Tab) -> None:
     scene.grant(Right.VIEW)
     await tab.enter(await signed(tab))
@@ -116,6 +120,7 @@ async def test_who_may_view_a_namespace_sees_that_and_changes_nothing(scene: Sce
     assert await names(tab, WORKLOADS.path()) == [], "the right counts now, not when somebody came in"
 
 
+@pytest.mark.long(in_ci=True)
 async def test_drafts_of_a_guest_are_for_its_own_account(scene: Scene, tab: Tab) -> None:
     asked = []
 
@@ -132,6 +137,7 @@ async def test_drafts_of_a_guest_are_for_its_own_account(scene: Scene, tab: Tab)
     assert asked == [VIEWER.address]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_it_is_off_unless_it_is_set(scene: Scene) -> None:
     scene.listener._settings = load_settings(scene.settings.directory, {"VEIL_CONSOLE_LISTEN": ""})
     assert await scene.listener.open() == ""
@@ -163,6 +169,7 @@ def test_texts_are_as_wallets_expect_them_and_nobody_fills_a_list_with_them() ->
     assert "may change and run everything" in texts.make(OPERATOR, "node.example:8443")[1]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_access_log_says_who_came_in_and_what_was_done(scene: Scene, tab: Tab) -> None:
     for _ in range(3):
         await tab.enter({"token": "wrong"})

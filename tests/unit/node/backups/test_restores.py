@@ -137,6 +137,7 @@ async def lost_replica(*, replicas: int = 1) -> BackupHome:
     return home
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_statefulset_without_replicas_keeps_its_claims_and_they_get_their_place_back() -> None:
     home = await lost_replica(replicas=0)
     await home.backups.restore("default", "data-db-0", "")
@@ -158,6 +159,7 @@ async def test_a_replicas_claim_without_copies_leaves_the_lost_node_too() -> Non
     assert "missing: cache-db-0 has no backups, and starts empty" in home.status("data-db-0")["restore"]["notes"]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_replicas_claim_on_a_node_that_lives_keeps_its_place() -> None:
     home = await lost_replica()
     home.bind("cache-db-0", NEW)

@@ -208,6 +208,7 @@ async def test_a_withdrawn_epoch_takes_nothing_from_the_active_committee(cluster
     assert await cluster.admitting(third) == NAMES
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_node_that_was_away_follows_epochs_whose_signers_have_left(cluster: Cluster, first: EpochRow) -> None:
     await cluster.stop("x")
     last = first

@@ -52,6 +52,7 @@ def test_there_is_a_bound_for_each_instance_and_the_oldest_goes(noted: Noted) ->
     assert "Reason20" in kept
 
 
+@pytest.mark.long(in_ci=True)
 def test_old_ones_go_and_so_do_the_oldest_of_too_many(noted: Noted) -> None:
     noted.say(reason="PullingImage")
     noted.clock.time_s += TTL_S + 2

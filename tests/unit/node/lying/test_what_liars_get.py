@@ -70,6 +70,7 @@ async def test_each_peer_protocol_has_a_lying_case(world):
     assert {protocol for protocol, messages in lies.items() if messages} == REQUESTS.keys() - OF_THE_MESH
 
 
+@pytest.mark.long(in_ci=True)
 @with_and_without_channel
 @pytest.mark.parametrize("is_held", [True, False])
 async def test_a_made_up_claim_gets_nothing(world, is_held, has_channel):
@@ -79,6 +80,7 @@ async def test_a_made_up_claim_gets_nothing(world, is_held, has_channel):
     assert world.given_to([world.host]) == (HOLDERS_GET if is_held else set())
 
 
+@pytest.mark.long(in_ci=True)
 @with_and_without_channel
 async def test_a_former_holder_does_not_replace_one_that_answers(world, has_channel):
     former = world.win(world.liars[0])
@@ -88,6 +90,7 @@ async def test_a_former_holder_does_not_replace_one_that_answers(world, has_chan
     assert world.given_to([world.host]) == HOLDERS_GET
 
 
+@pytest.mark.long(in_ci=True)
 @with_and_without_channel
 async def test_a_holder_that_is_taken_off_the_list_gets_nothing_more(world, has_channel):
     await begin(world, NEW, has_channel=has_channel, is_held=False)
@@ -127,6 +130,7 @@ class TestWhileNodesMayBeOlder:
         assert await gains(world, countersigned(world, 0)) == set()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_ledger_shows_a_home_node_that_believes_any_leaf(world, monkeypatch):
     monkeypatch.setattr(HolderGate, "_counts", lambda gate, key, claim: is_bound(gate.local, claim.bound))
     monkeypatch.setattr(HolderGate, "_is_taken", lambda gate, key, claim: False)

@@ -204,6 +204,7 @@ async def test_what_a_node_keeps_itself_can_be_had_whole(scene: Scene) -> None:
             await scene.audits[silent.number].transcript(scene.name)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_placement_that_is_not_there_is_not_found(scene: Scene) -> None:
     async with scene:
         audits = scene.audits[0]
@@ -226,6 +227,7 @@ def test_names_are_read() -> None:
     assert parse_name("3-17") == (3, 17, None)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_leaf_chooses_among_the_placements_of_an_append(scene: Scene) -> None:
     async with scene:
         workload = await scene.cluster.apply("many", 3)

@@ -164,6 +164,7 @@ async def test_nobody_waits_for_ever_and_a_restart_is_no_reason_to_leave(three: 
     assert again.meetings() == []
 
 
+@pytest.mark.long(in_ci=True)
 async def test_meetings_are_remembered_with_members_alone_and_only_so_many_of_each(three: Three) -> None:
     third, (seeker, *_) = three.sites[2], three.sites
     peers = [PeerId(number.to_bytes(32, "big")) for number in range(TOKENS_MAX + 5)]

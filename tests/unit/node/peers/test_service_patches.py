@@ -97,6 +97,7 @@ async def change(scene: Scene, dice: Random) -> None:
     await asyncio.sleep(dice.choice([0, LISTED_S]))
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(8))
 async def test_the_patched_answer_is_the_whole_one_whatever_happened_before(asking: Asking, seed: int) -> None:
     dice = Random(SEED + seed)
@@ -125,6 +126,7 @@ def relabel(scene: Scene, dice: Random) -> None:
             scene.world.store.delete(dice.choice(["Service", "Workload"]), "default", name)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", range(3))
 async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh_node(
     asking: Asking, seed: int, monkeypatch: pytest.MonkeyPatch

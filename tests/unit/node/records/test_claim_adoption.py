@@ -47,6 +47,7 @@ def mounts(home: Home) -> list[list[str] | None]:
     return [home.mounts(home.binding("db", replica), replica + 1) for replica in range(2)]
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("written", range(WRITES + 1))
 async def test_the_replicas_keep_their_directories_whenever_the_node_is_killed(
     home: Home, written: int, monkeypatch: pytest.MonkeyPatch

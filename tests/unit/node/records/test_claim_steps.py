@@ -102,6 +102,7 @@ async def walk(seed: int, steps: int) -> None:
             await play(seed, [one], partial(InMemory, home))
 
 
+@pytest.mark.long(in_ci=True)
 async def test_programs_find_the_markers_that_the_model_keeps() -> None:
     await walk(SEED, steps=40)
 

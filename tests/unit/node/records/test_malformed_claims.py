@@ -24,6 +24,7 @@ async def home() -> AsyncIterator[Home]:
         yield made
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize(
     "change",
     [{"volumes": one} for one in (*VOLUMES, [{"name": "data", "persistentVolumeClaim": {"claimName": []}}])]

@@ -20,6 +20,7 @@ def seats_of(epoch: KeyEpoch) -> tuple[int, str]:
     return epoch.threshold, "".join(name for name in "abcdefgh" if peers(name)[0] in epoch.committee)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_the_first_keys_come_as_soon_as_the_last_founder(founded: FoundedCluster) -> None:
     a, _ = await founded.admit("ab")
     await founded.join("g", "a")

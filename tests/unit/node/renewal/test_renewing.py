@@ -21,6 +21,7 @@ from veil.wire.presence import Presence
 pytestmark = pytest.mark.looptime
 
 
+@pytest.mark.long(in_ci=True)
 async def test_three_epochs_follow_without_an_operator_though_a_dealer_is_killed(cluster: RenewingCluster) -> None:
     a, b, c = await cluster.found()
     follower = await cluster.join("f", "f")
@@ -49,6 +50,7 @@ async def test_three_epochs_follow_without_an_operator_though_a_dealer_is_killed
     assert not (a.directory / "renewal" / "epoch").exists()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_members_that_do_not_deal_consent_and_a_node_without_a_seat_writes(cluster: RenewingCluster) -> None:
     await cluster.found("abcde", 3)
     await cluster.join("f", "f")
@@ -58,6 +60,7 @@ async def test_members_that_do_not_deal_consent_and_a_node_without_a_seat_writes
     assert (epoch.threshold, epoch.committee, dealers_of(epoch)) == (3, peers("acde"), peers("acd"))
 
 
+@pytest.mark.long(in_ci=True)
 async def test_nothing_begins_until_every_member_has_a_standing_consent(cluster: RenewingCluster) -> None:
     a, _, c = await cluster.found()
     c.consents.withdraw_standing()
@@ -72,6 +75,7 @@ async def test_nothing_begins_until_every_member_has_a_standing_consent(cluster:
     await cluster.renewed()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_renewal_that_one_member_has_begun_outlasts_its_cause(cluster: RenewingCluster) -> None:
     a, *_ = await cluster.found()
     await cluster.run(40)
@@ -81,6 +85,7 @@ async def test_a_renewal_that_one_member_has_begun_outlasts_its_cause(cluster: R
     assert (await cluster.renewed()).epoch == 2
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_withdrawal_ends_the_dealer_and_a_new_consent_resumes(cluster: RenewingCluster) -> None:
     a, b, _ = await cluster.found()
     cluster.spend()
@@ -96,6 +101,7 @@ async def test_a_withdrawal_ends_the_dealer_and_a_new_consent_resumes(cluster: R
     assert a.ceremonies == 1
 
 
+@pytest.mark.long(in_ci=True)
 async def test_without_the_role_the_condition_names_both_commands(cluster: RenewingCluster) -> None:
     a, b, _ = await cluster.found()
     cluster.administrators = ""
@@ -106,6 +112,7 @@ async def test_without_the_role_the_condition_names_both_commands(cluster: Renew
     assert cluster.active == 1
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_write_without_effect_is_repeated_slowly(cluster: RenewingCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     votes = []
 
@@ -119,6 +126,7 @@ async def test_a_write_without_effect_is_repeated_slowly(cluster: RenewingCluste
     assert votes[1] - votes[0] >= WRITE_AGAIN_S
 
 
+@pytest.mark.long(in_ci=True)
 async def test_activation_waits_for_every_member_and_then_for_pads(cluster: RenewingCluster) -> None:
     a, _, c = await cluster.found()
     c.prepares = False
@@ -131,6 +139,7 @@ async def test_activation_waits_for_every_member_and_then_for_pads(cluster: Rene
     await cluster.renewed()
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("then", ["it comes", "no home is a member", "nothing"])
 async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCluster, then: str) -> None:
     def encrypt(epoch: int, of: ObjectId = HELLO) -> None:
@@ -156,6 +165,7 @@ async def test_activation_waits_for_demands_but_not_for_ever(cluster: RenewingCl
     await cluster.renewed()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_an_older_node_is_not_left_behind(cluster: RenewingCluster) -> None:
     a, *_ = await cluster.found()
     old = await cluster.join("f", "f")
@@ -169,6 +179,7 @@ async def test_an_older_node_is_not_left_behind(cluster: RenewingCluster) -> Non
     await cluster.renewed()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_rotation_by_hand_is_left_alone(cluster: RenewingCluster) -> None:
     a, b, _ = await cluster.found()
     a.consents.put_consent(Epoch(2), OperatorConsent(digest=bytes(32), alone=False))
@@ -180,6 +191,7 @@ async def test_a_rotation_by_hand_is_left_alone(cluster: RenewingCluster) -> Non
     assert (cluster.active, a.starts, b.consents.consents()) == (1, 0, {})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("is_made", [False, True])
 async def test_a_dealer_that_is_replaced_midway_causes_a_new_ceremony(cluster: RenewingCluster, is_made: bool) -> None:
     a, _, c = await cluster.found()
@@ -204,6 +216,7 @@ async def test_keys_that_wear_out_are_renewed_without_a_limit(cluster: RenewingC
     assert a.ceremonies == UNUSUAL_MAX + 1
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_dealer_that_keeps_crashing_is_left_to_its_operator(cluster: RenewingCluster) -> None:
     a, b, c = await cluster.found()
     b.patience_s = c.patience_s = 0.1

@@ -49,6 +49,7 @@ async def test_a_lost_host_fails_its_pod_and_only_a_job_tries_again(world: PoolW
     assert world.starts == 3
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_task_whose_answer_was_lost_with_its_host_gets_no_other(world: PoolWorld) -> None:
     await world.pool()
     host = await world.place()

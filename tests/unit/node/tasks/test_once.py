@@ -82,6 +82,7 @@ async def test_it_outlasts_restarts_of_both_nodes(world: PoolWorld) -> None:
     assert (world.pods(), sum(verb == "create" for verb, _ in host.machine.calls)) == (["Running"], 2)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_it_fails_after_the_fencing_time_and_its_host_comes_back_to_start_nothing(world: PoolWorld) -> None:
     host = await running(world, terminationGracePeriodSeconds=5)
     host.is_cut_off = True

@@ -60,6 +60,7 @@ async def test_a_pinned_workload_waits_until_the_registry_gives_leave(tmp_path, 
         assert cluster.holders(cluster.keys(workload)[0]) == [2]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_workload_that_is_pinned_to_its_owner_s_node_needs_no_leave(tmp_path, monkeypatch):
     monkeypatch.setattr(simulated_cluster, "View", AskingView)
     async with Cluster(tmp_path, nodes=4) as cluster:

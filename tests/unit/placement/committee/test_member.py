@@ -447,6 +447,7 @@ def test_nobody_fills_a_member_s_memory(table):
     assert len(asked.member._telemetry) == 16
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("check", checks.MEMBER_CHECKS, ids=lambda check: check.__name__)
 def test_every_check_passes_an_honest_round(table, check):
     asked = Asked(table, checks=[check])

@@ -60,6 +60,7 @@ def answer_of(world):
 # data
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("sealed", [True, False])
 @pytest.mark.parametrize(
     ("rules", "more"),
@@ -86,6 +87,7 @@ def test_a_new_replica_of_a_group_leaves_the_room_at_their_data_to_the_others(wo
     assert running_on(world) == [1, 0]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_group_with_data_pauses_between_its_searches(world_of):
     world = world_of("abc", workload_apart(3, places=data_on(0, 1, 2), together=True), rooms=[1, 1, 0])
     world.wait(20)
@@ -115,6 +117,7 @@ def test_a_permission_for_data_ends_the_pause(world_of):
 # apart
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("sealed", [True, False])
 @pytest.mark.parametrize(("rule", "answer"), [(ONE_EACH, (2, reasons.NO_PLACE_APART)), (IF_POSSIBLE, (4, ""))])
 def test_a_trial_counts_by_the_rules_and_a_preference_gives_way(world_of, rule, answer, sealed):
@@ -123,6 +126,7 @@ def test_a_trial_counts_by_the_rules_and_a_preference_gives_way(world_of, rule, 
     assert (answer_of(world), sum(world.held)) == (answer, 0)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("free", [True, False])
 def test_a_preference_of_a_group_gives_way_within_one_search(world_of, free):
     world = world_of("aabbc", workload_apart(4, IF_POSSIBLE, together=True), rooms=[1, 1, 1, 1, 0], free=free)
@@ -145,6 +149,7 @@ def test_a_group_that_lacked_company_starts_once_each_organisation_has_room(worl
     assert sorted(running_on(world)) == [0, 1, 2]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("channel", [False, True])
 @pytest.mark.simulation
 def test_a_drained_replica_of_a_group_stays_in_its_organisation(world_of, channel):
@@ -157,6 +162,7 @@ def test_a_drained_replica_of_a_group_stays_in_its_organisation(world_of, channe
     assert (world.by("aabbcc"), world.held[world.drained]) == ({"a": 1, "b": 1, "c": 1}, 0)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("rule", [ONE_EACH, Apart(by="Node")])
 def test_a_replica_whose_work_is_done_leaves_its_domain_to_the_next(world_of, rule):
     world = world_of("abc", workload_apart(3, rule))

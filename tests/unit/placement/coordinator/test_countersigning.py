@@ -475,6 +475,7 @@ def test_a_restart_takes_nothing_from_what_runs(table, winner):
 # whole nodes
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.looptime
 async def test_nodes_bind_by_signatures_over_their_journals_and_meshes(tmp_path):
     async with Cluster(tmp_path) as cluster:

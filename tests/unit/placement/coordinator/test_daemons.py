@@ -98,6 +98,7 @@ def cheap_signatures(monkeypatch):
     use_cheap_signatures(monkeypatch)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("counted_after_s", [0, LOST_S], ids=["the count falls first", "the lease ends first"])
 def test_a_node_leaves_and_joins_and_the_other_daemons_run_on(counted_after_s):
     with closing(DaemonWorld()) as world:

@@ -85,6 +85,7 @@ def test_spreading_gives_each_node_one_in_turn(world_of, policy, nodes, replicas
     assert (sum(placed), max(placed) - min(placed) <= 1) == (replicas, True)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_that_had_its_turn_steps_back_for_those_of_a_worse_priority(world_of):
     traits = {number: Traits(priority=0 if number < 5 else 2) for number in range(8)}
     world = world_of([8] * 8, 7, policy="PriorityRoundRobin", traits=traits)
@@ -101,6 +102,7 @@ def test_nodes_that_had_no_turn_yet_get_the_first_offers():
     assert handout.offers([b"a", b"b", b"c"], [1, 2]).next() == [(b"b", (1,)), (b"c", (2,))]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("fitting", [6, 7, 8])
 def test_exact_marks_give_no_node_a_second_replica_before_each_has_one(world_of, fitting):
     placed = world_of([9] * fitting + [0] * (11 - fitting), fitting + 2, policy="Spread").placed()
@@ -116,11 +118,13 @@ def test_a_coordinator_sees_only_the_winners_among_nodes_that_tie(world_of, monk
     assert (sorted(shown), len(shown)) == (sorted(winners), replicas)
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_few_nodes_that_fit_share_all_replicas(world_of):
     world = world_of([9, 9, 0, 0, 0, 0, 0, 0], 7, policy="Spread")
     assert (sorted(world.placed()[:2]), world.marks) == ([3, 4], [5, 3, 1])
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_cheapest_nodes_are_filled_first(world_of):
     traits = {number: Traits(cost=(0, 100, 250, 500)[min(number, 3)]) for number in range(16)}
     placed = world_of([8] * 16, 30, policy="LowestCost", traits=traits).placed()
@@ -133,6 +137,7 @@ def test_nodes_are_filled_as_an_order_fills_them(world_of, policy):
     assert new == old
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_precise_profile_asks_for_more_marks_after_the_five_cheapest_nodes(world_of):
     traits = {number: Traits(cost=4 * number**2) for number in range(16)}
     world = world_of([2] * 16, 30, policy="LowestCost", traits=traits, profile="precise")
@@ -141,6 +146,7 @@ def test_the_precise_profile_asks_for_more_marks_after_the_five_cheapest_nodes(w
     assert len(world.marks) <= 8
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("rooms", ROOMS)
 @pytest.mark.simulation
 def test_anti_affinity_gives_each_node_with_room_one_and_the_rest_waits(world_of, rooms):
@@ -149,6 +155,7 @@ def test_anti_affinity_gives_each_node_with_room_one_and_the_rest_waits(world_of
     assert (len(world.marks), world.waiting) == (3, {reasons.NO_NODE_FITS})
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_cluster_larger_than_the_circuit_is_asked_draw_by_draw(world_of):
     world = world_of([1] * 20, 19, policy="Spread")
     assert sum(world.placed()) == 19
@@ -163,6 +170,7 @@ def test_the_optimistic_decision_finds_room_that_rounding_hides(world_of, monkey
     assert [opened.optimistic for opened in world.decisions.values()] == [False, True, True, True]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_drained_node_s_replicas_move(world_of):
     world = world_of([8] * 4, 12, policy="Spread", drained=3, settings=SETTINGS)
     assert world.placed() == [3] * 4
@@ -196,6 +204,7 @@ def test_asking_for_more_marks_ends_with_all_that_fit_and_the_optimistic_decisio
     assert (sum(world.placed()), world.marks, world.waiting) == (0, [1, 2, 3, 4, 4], {reasons.NO_NODE_FITS})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("rooms", "alter"),
     [([0] * 4, {}), ([2, 1, 0, 0], {}), ([0, 0, 0, 8], {3: lacks_a_device}), ([0, 0, 0, 8], {3: always_refuses})],
@@ -228,6 +237,7 @@ def test_no_further_decision_is_spent_once_every_node_has_refused(world_of):
     assert (world.placed(), world.marks, world.waiting) == ([2] * 3, [3], {reasons.NO_NODE_FITS})
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_waiting_workload_asks_for_one_mark_until_there_is_room(world_of):
     world = world_of([0] * 8, 8, policy="Spread", settings=SETTINGS)
     world.placed()

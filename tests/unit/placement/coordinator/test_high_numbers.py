@@ -58,6 +58,7 @@ def test_it_runs_on_and_no_lower_number_is_placed_beside_it(world):
     assert (reasons.PLACING, False) in world.shown(0)
 
 
+@pytest.mark.long(in_ci=True)
 def test_on_a_drained_node_it_asks_for_a_successor_and_runs_until_that_has_a_node(world):
     world.drained = world.running()[1]
     world.drain()
@@ -68,12 +69,14 @@ def test_on_a_drained_node_it_asks_for_a_successor_and_runs_until_that_has_a_nod
     assert world.running()[0] != world.drained
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_that_no_node_holds_is_shown_so_and_not_placed(world):
     world.keep(1, 5)
     assert not world.running()
     assert (reasons.SCALED_DOWN, False) in world.shown(5)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_new_replica_is_kept_apart_from_it():
     world = ScaledWorld("aabbcc", workload_apart(3, Apart(by="Organisation"), policy="LowestCost"))
     world.keep(3, 0, 1, 2)

@@ -36,6 +36,7 @@ def world_of(monkeypatch):
         world.close()
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("sealed", [True, False])
 @pytest.mark.parametrize("organisations", ["abc", "aaaaaaaaaaaaabbc"])
 def test_three_replicas_go_to_three_organisations(world_of, organisations, sealed):
@@ -44,6 +45,7 @@ def test_three_replicas_go_to_three_organisations(world_of, organisations, seale
     assert world.by(organisations) == {"a": 1, "b": 1, "c": 1}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("rule", [ONE_EACH, IF_POSSIBLE])
 def test_an_organisation_that_the_marks_miss_gets_its_replica_and_is_not_asked_alone(world_of, rule):
     world = world_of("aaaabbbb", workload_apart(2, rule, policy="LowestCost"), traits=A_IS_CHEAPEST, free=False)
@@ -51,6 +53,7 @@ def test_an_organisation_that_the_marks_miss_gets_its_replica_and_is_not_asked_a
     assert (world.by("aaaabbbb"), set(world.asked)) == ({"a": 1, "b": 1}, {"aaaabbbb"})
 
 
+@pytest.mark.long(in_ci=True)
 def test_that_search_does_not_seek_out_a_smaller_organisation(world_of):
     world = world_of(
         "aaaabbbbc", workload_apart(3, ONE_EACH, policy="LowestCost"), traits=A_IS_CHEAPEST | {8: Traits(cost=100)}, free=False
@@ -59,6 +62,7 @@ def test_that_search_does_not_seek_out_a_smaller_organisation(world_of):
     assert (world.by("aaaabbbbc"), world.waiting) == ({"a": 1, "b": 1}, {reasons.FEW_CANDIDATES})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("rule", "placed"), [(ONE_EACH, 1), (IF_POSSIBLE, 2)])
 def test_the_search_for_a_full_organisation_ends(world_of, rule, placed):
     world = world_of("aabb", workload_apart(2, rule), rooms=[9, 9, 0, 0], free=False)
@@ -70,12 +74,14 @@ def test_without_a_rule_they_would_share_one(world_of):
     assert sorted(world.placed()) == [0, 0, 3]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_follow_up_asks_only_the_organisations_that_lack_a_replica(world_of):
     world = world_of("aaaabbcc", workload_apart(3, ONE_EACH, policy="LowestCost"), traits=A_IS_CHEAPEST)
     world.placed()
     assert (world.by("aaaabbcc"), world.asked[:2]) == ({"a": 1, "b": 1, "c": 1}, ["aaaabbcc", "bbcc"])
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_fourth_replica_waits_for_a_fourth_organisation_and_asks_nobody(world_of):
     world = world_of("aabbcc", workload_apart(3, ONE_EACH))
     world.placed()
@@ -85,6 +91,7 @@ def test_a_fourth_replica_waits_for_a_fourth_organisation_and_asks_nobody(world_
     assert (sum(held), world.waiting, len(world.asked)) == (3, {reasons.NO_PLACE_APART}, before)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("replicas", [7, 40])
 def test_a_skew_of_one_fills_organisations_evenly_whatever_their_size(world_of, replicas):
     world = world_of("aaaaabbc", workload_apart(replicas, EVENLY))
@@ -99,11 +106,13 @@ def test_a_full_organisation_holds_the_others_to_the_skew(world_of, skew, held):
     assert (world.by("aabbc"), world.waiting) == ({"a": held, "b": held}, {reasons.NO_PLACE_APART})
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_preference_gives_way_to_a_full_organisation_without_a_back_off(world_of):
     world = world_of("aabbc", workload_apart(4, IF_POSSIBLE), rooms=[9, 9, 9, 9, 0])
     assert sum(world.placed()) == 4
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_preference_is_kept_where_it_can_be(world_of):
     world = world_of("aaaabbcc", workload_apart(6, IF_POSSIBLE, policy="LowestCost"), traits=A_IS_CHEAPEST)
     world.placed()
@@ -123,6 +132,7 @@ def test_two_rules_hold_together(world_of):
     assert (world.by("aaabbb"), world.by("nnsnns")) == ({"a": 1, "b": 1}, {"n": 1, "s": 1})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("preferred", [False, True])
 def test_a_rule_about_nodes_leaves_nobody_out_and_needs_no_permission(world_of, preferred):
     world = world_of("abcd", workload_apart(1, Apart(by="Node", max_skew=1, preferred=preferred)), free=False)
@@ -133,6 +143,7 @@ def test_a_rule_about_nodes_leaves_nobody_out_and_needs_no_permission(world_of, 
     assert set(world.asked) == {"abcd"}
 
 
+@pytest.mark.long(in_ci=True)
 def test_nodes_at_their_share_say_never_so_a_full_node_costs_few_marks(world_of):
     world = world_of("abcdefgh", workload_apart(7, Apart(by="Node", max_skew=1)), rooms=[9] * 7 + [0])
     world.placed()
@@ -162,6 +173,7 @@ def test_a_replica_goes_to_its_data_and_the_others_keep_away_from_there(world_of
 # an organisation leaves
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("organisations", "after"), [("abcd", [1, 1, 1]), ("abc", [1, 2])])
 def test_the_replica_of_an_organisation_that_leaves_moves_and_the_others_stay(world_of, organisations, after):
     world = world_of(organisations, workload_apart(3, EVENLY), settings=SETTINGS)
@@ -200,6 +212,7 @@ def test_it_does_as_soon_as_the_owner_has_permission(world_of):
     assert (world.placed(), [len(one) for one in world.asked]) == ([1, 1, 1], [1])
 
 
+@pytest.mark.long(in_ci=True)
 def test_it_asks_an_organisation_that_has_enough_nodes(world_of):
     world = last_replica(world_of, ONE_EACH, "aaabbbccc", fewest=3)
     assert (world.by("aaabbbccc"), [len(one) for one in world.asked]) == ({"a": 1, "b": 1, "c": 1}, [3])

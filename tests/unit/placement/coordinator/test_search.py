@@ -53,6 +53,7 @@ def draws_among(nodes, own, *, fewest=8, data=()):
     return peers, CandidateDraws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
 
 
+@pytest.mark.long(in_ci=True)
 @settings(max_examples=60, deadline=None)
 @given(st.integers(1, 120), st.integers(0, 120), st.integers(1, 15))
 def test_the_slices_ask_every_node_and_strangers_together(nodes, own, fewest):
@@ -68,6 +69,7 @@ def test_a_thousand_nodes_take_63_draws():
     assert len(draws_among(1000, 0)[1].slices()) == 63
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("own", [0, 160, 320])
 @pytest.mark.parametrize("every", [3, 10])
 def test_a_search_ends_soon_although_nodes_come_and_go(own, every):
@@ -88,6 +90,7 @@ def test_an_owner_puts_its_own_data_s_node_into_each_draw_and_no_stranger():
     assert draws.slices() == draws_among(100, 10, data=(3,))[1].slices()
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("roomy", [5, pytest.param(17, marks=pytest.mark.long), pytest.param(39, marks=pytest.mark.long)])
 def test_the_one_node_that_fits_is_found_before_anybody_is_told_otherwise(world_of, roomy):
     world = world_of([int(number == roomy) for number in range(NODES)], 1)

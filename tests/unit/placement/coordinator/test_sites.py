@@ -126,6 +126,7 @@ def test_an_owner_that_no_site_has_approved_gets_no_decision(world_of):
     assert world.told == {("OwnerNotApproved", "node-2 has not approved the owner; node-3 has not approved the owner")}
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_site_that_has_not_approved_the_owner_is_named_and_never_asked_until_it_does(world_of):
     world = world_of(study(3), THREE | {4: []})
     world.wait(10)
@@ -142,6 +143,7 @@ def test_a_site_needs_all_datasets(world_of):
     assert (world.decisions, world.waiting) == ({}, {"NoCandidates"})
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("sealed", [True, False])
 @pytest.mark.simulation
 def test_a_refusal_stays_shown_while_other_sites_run_their_replicas(world_of, sealed):
@@ -161,6 +163,7 @@ def test_an_approval_ends_the_back_off_and_the_nodes_memory(world_of):
     assert world.placed(5) == [0, 0, 1, 1, 1]
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_message_follows_the_sites_that_still_refuse(world_of):
     world = world_of(study(3), THREE, refusing={2: NOT_APPROVED, 3: NOT_APPROVED})
     world.wait(5)
@@ -170,6 +173,7 @@ def test_the_message_follows_the_sites_that_still_refuse(world_of):
     assert ("ImageNotApproved", "node-3 has not approved the image (image 1) (dataset 1)") in world.told
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_pending_check_is_asked_again_soon_also_after_a_long_wait(world_of):
     slow = replace(SETTINGS, backoff_min_s=1.0, backoff_max_s=1000.0)
     world = world_of(study(1), {2: [OWNER]}, refusing={2: NOT_APPROVED}, settings=slow)
@@ -208,6 +212,7 @@ def test_needs_that_differ_from_the_envelope_run_nowhere(world_of, shown, sealed
     assert (sum(world.held), world.waiting) == (0, {"DatasetMisused"})
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_that_may_not_be_asked_alone_is_not_named(world_of):
     unsigned = SiteRefusal(SiteRule.IMAGE_NOT_SIGNED, image=0)
     world = world_of(study(1, shown=(), sealed=()), {}, refusing=dict.fromkeys(range(NODES), unsigned))
@@ -215,6 +220,7 @@ def test_a_node_that_may_not_be_asked_alone_is_not_named(world_of):
     assert world.told == {("ImageNotSigned", "a node finds no trusted signature (image 1)")}
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_counts_the_sites_that_would_accept(world_of):
     world = world_of(study(3, trial=True), THREE, refusing={3: NOT_APPROVED}, settings=SETTINGS)
     world.wait(30)
@@ -222,6 +228,7 @@ def test_a_trial_counts_the_sites_that_would_accept(world_of):
     assert (answer.places, answer.reason) == (2, "ImageNotApproved")
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_waits_for_a_site_that_is_still_checking_although_another_refuses(world_of):
     refusing = {3: NOT_APPROVED, 4: SiteRefusal(SiteRule.RULES_PENDING)}
     world = world_of(study(2, trial=True), {3: [OWNER], 4: [OWNER]}, refusing=refusing, settings=SETTINGS)

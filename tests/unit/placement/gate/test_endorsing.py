@@ -39,6 +39,7 @@ def settle(world):
     return leaves(world)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_replica_starts_only_with_endorsements_and_is_placed_again_without_them(monkeypatch):
     with monkeypatch.context() as forgetful:
         forgetful.setattr(Endorser, "grant", lambda *arguments: None)
@@ -50,6 +51,7 @@ def test_a_replica_starts_only_with_endorsements_and_is_placed_again_without_the
     assert settle(world).isdisjoint(first)
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_proof_outlasts_a_restart_of_all_nodes():
     world = cluster()
     before = settle(world)
@@ -61,6 +63,7 @@ def test_the_proof_outlasts_a_restart_of_all_nodes():
     assert settle(world) == before
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("pause_s", [0, 5])
 def test_replicas_of_an_older_release_stay_when_the_least_version_is_raised(pause_s):
     def is_older(node):
@@ -80,6 +83,7 @@ def test_replicas_of_an_older_release_stay_when_the_least_version_is_raised(paus
     assert settle(world) == before
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("is_moving", [False, True])
 def test_a_new_committee_endorses_what_the_last_one_has(monkeypatch, is_moving):
     monkeypatch.setattr(local, "RETIRED_COMMITTEE_S", 5.0)
@@ -93,6 +97,7 @@ def test_a_new_committee_endorses_what_the_last_one_has(monkeypatch, is_moving):
     assert settle(world) == before
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_former_holder_that_reports_only_to_the_home_node_gives_way_to_its_successor():
     world = FencedWorld(1, nodes=5, replicas=(1,), hourly=True, least=ENDORSEMENTS.since)
     (key,), ranks = (

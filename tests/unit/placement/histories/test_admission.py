@@ -71,6 +71,7 @@ def burst(monkeypatch, evaluation_s, coordinators=8, **more):
     return BurstWorld(evaluation_s, coordinators=coordinators, **more)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("evaluation_s", "coordinators"), [(2.0, 4), (0.5, 8), (6.0, 8), (12.0, 8), (2.0, 1)])
 def test_a_burst_is_decided_at_the_best_rate_and_no_round_is_refused(monkeypatch, evaluation_s, coordinators):
     world = burst(monkeypatch, evaluation_s, coordinators)
@@ -192,6 +193,7 @@ def test_an_admission_that_is_handed_back_was_a_turn(monkeypatch):
     assert [one.peer for one in sent] == [honest]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_waiting_replica_says_how_many_workloads_are_ahead(monkeypatch):
     world = burst(monkeypatch, 13.0, coordinators=4, workloads=9)
     world.run_for(12)

@@ -1,5 +1,7 @@
 """Replicas end up in different organisations, whatever is lost and whichever coordinator crashes."""
 
+import pytest
+
 from tests.unit.placement.coordinator.apart_world import assign, workload_apart
 from tests.unit.placement.coordinator.placing_world import Unwatched
 from tests.unit.placement.histories.twins import TWIN_HISTORIES
@@ -25,12 +27,14 @@ def organisations_after(seed):
     return sorted(ORGANISATIONS[node.number] for key in world.keys for node in world.holders(key))
 
 
+@pytest.mark.long(in_ci=True)
 def test_each_organisation_has_one_replica_when_the_faults_end(monkeypatch):
     use_cheap_signatures(monkeypatch)
     for seed in seeds(max(SEEDS_MIN, HISTORIES // 12)):
         assert organisations_after(seed) == ["a", "b", "c"], f"seed {seed}"
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_coordinator_that_forgets_the_holders_is_caught(monkeypatch):
     use_cheap_signatures(monkeypatch)
     monkeypatch.setattr(Coordinator, "_holders", lambda self, found: {})

@@ -60,6 +60,7 @@ def how_bound(world):
     return Counter(type(bound_of(binding.bound)) for binding in held)
 
 
+@pytest.mark.long(in_ci=True)
 def test_on_slow_blocks_everything_runs_before_one_comes():
     for seed in seeds(6):
         world = World(seed, customise=with_channel, faults=NoFaults(), quiet_at=0, **SLOW)
@@ -69,6 +70,7 @@ def test_on_slow_blocks_everything_runs_before_one_comes():
         assert set(how_bound(world)) == {Countersigned}
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_a_lost_node_ran_does_not_wait_for_a_block_either():
     """Also in the term in which it was placed there."""
     for seed in seeds(3):
@@ -80,12 +82,14 @@ def test_what_a_lost_node_ran_does_not_wait_for_a_block_either():
         assert all(len(world.holders(key)) == 1 for key in world.keys), (seed, world.describe())
 
 
+@pytest.mark.long(in_ci=True)
 def test_never_two_live_bindings_in_a_hostile_world():
     for seed in seeds(HISTORIES // 10):
         World(seed, customise=with_channel).run()
         World(seed, customise=with_channel, quiet_at=60, **SLOW).run(until_s=400)
 
 
+@pytest.mark.long(in_ci=True)
 def test_drained_and_confidential_workloads_in_a_hostile_world():
     for seed in seeds(HISTORIES // 15):
         World(seed, customise=with_channel, confidential=True, drained=2).run()
@@ -111,11 +115,13 @@ def some_sign(node):
     node.core.countersigner.on_countersign = lambda sender, request: sign(sender, request) if dice.random() < 0.4 else []
 
 
+@pytest.mark.long(in_ci=True)
 def test_signatures_and_appends_for_one_replica_are_held_apart():
     for seed in seeds(HISTORIES // 10):
         World(seed, customise=some_sign, evaluation_s=QUICK).run(until_s=200)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     "step", [Accept, Countersign, MarkCountersign, Countersignature, Countersigned], ids=lambda step: step.__name__
 )
@@ -142,6 +148,7 @@ def test_what_was_signed_is_appended_together_when_half_of_its_time_is_over(monk
         assert set(how_bound(world)) == {Bound}
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_cluster_that_gives_its_channel_up_appends_everything_and_stops_nothing():
     for seed in seeds(4):
         world = World(seed, customise=with_channel, faults=NoFaults(), quiet_at=0)
@@ -160,6 +167,7 @@ APPENDED_S = 3.0
 """Until everybody reads that a replica was given to another node: its first renewal, and two blocks."""
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("chain", [True, False], ids=["reads the chain", "reaches nothing"])
 def test_a_node_that_is_cut_off_ends_what_others_may_run(chain):
     world, lost = settled(customise=with_channel)
@@ -173,6 +181,7 @@ def test_a_node_that_is_cut_off_ends_what_others_may_run(chain):
     assert 0 < max(world.twins.values()) <= PROMISE_S + APPENDED_S
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("accident", [nothing_is_reached, the_chain_is_away, the_committee_is_away, all_processes_restart])
 def test_accidents_of_the_whole_cluster_end_nothing(accident):
     world, _ = settled(customise=with_channel)
@@ -188,6 +197,7 @@ def forgets_who_fell_silent(node):
     node.core.coordinator._unappended.overdue = lambda: node.core.leases.given_up.clear() or overdue()
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_second_holder_that_is_not_appended_at_once_is_found_out():
     world, lost = settled(customise=forgets_who_fell_silent)
     world.split([lost])
@@ -280,6 +290,7 @@ class Unheard(World):
             super().ask_holdings(node, effect)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_coordinator_that_takes_the_log_s_silence_for_an_answer_is_found_out():
     def world(customise):
         return lambda seed: Unheard(seed, customise=customise, replicas=(1,), faults=NoFaults(), quiet_at=0, settings=LAN)

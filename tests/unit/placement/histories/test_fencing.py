@@ -70,6 +70,7 @@ def test_one_that_starts_what_it_held_is_found_out():
     assert max(world.twins.values()) > PROMISE_S
 
 
+@pytest.mark.long(in_ci=True)
 def test_after_a_short_power_cut_a_coordinator_s_word_comes_at_once_and_no_round_is_needed():
     world, lost = settled()
     held, rounds = set(world.runs[lost]), len(world.watch.evaluated)
@@ -81,6 +82,7 @@ def test_after_a_short_power_cut_a_coordinator_s_word_comes_at_once_and_no_round
     assert len(world.watch.evaluated) == rounds
 
 
+@pytest.mark.long(in_ci=True)
 def test_after_a_power_cut_of_all_everything_comes_back_where_it_was():
     world, _ = settled()
     before, rounds = {number: set(keys) for number, keys in world.runs.items()}, len(world.watch.evaluated)
@@ -104,6 +106,7 @@ def test_a_single_node_comes_back_by_itself():
 # a machine that is cut off
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("chain", [True, False], ids=["reads the chain", "reaches nothing"])
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_node_that_is_cut_off_ends_what_others_may_run(chain, restarted):
@@ -125,6 +128,7 @@ def test_a_node_that_is_cut_off_ends_what_others_may_run(chain, restarted):
     assert world.all_run_once()
 
 
+@pytest.mark.long(in_ci=True)
 def test_what_nobody_has_room_for_runs_on():
     world, lost = settled(replicas=(4, 4), capacity=replace(NODE, cpu_milli=1000))
     held = set(world.runs[lost])
@@ -135,6 +139,7 @@ def test_what_nobody_has_room_for_runs_on():
     assert world.ended == []
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_side_that_can_decide_goes_on_and_the_other_yields():
     world, _ = settled(nodes=5, committee=3, replicas=(5, 5))
     world.split([3, 4])
@@ -150,6 +155,7 @@ def never_ends(node):
     node.core.holdings.permit = lambda key: "go on" if permit(key) == "end" else permit(key)
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_that_never_ends_anything_is_found_out():
     world, lost = settled(customise=never_ends)
     world.split([lost])
@@ -157,6 +163,7 @@ def test_one_that_never_ends_anything_is_found_out():
     assert max(world.twins.values()) > PROMISE_S
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_workload_may_ask_to_run_on():
     world, lost = settled()
     for binding in world.nodes[lost].core.holdings.bindings():
@@ -192,6 +199,7 @@ def says_it_once(node):
     node.core.renewals._repeat_ends = lambda now: []
 
 
+@pytest.mark.long(in_ci=True)
 def test_an_end_is_said_until_the_home_node_has_heard_it():
     shown, world = home_that_was_away()
     assert shown == {0}
@@ -200,6 +208,7 @@ def test_an_end_is_said_until_the_home_node_has_heard_it():
     assert len(shown) > 1
 
 
+@pytest.mark.long(in_ci=True)
 def test_an_end_that_nobody_hears_is_not_said_for_ever():
     world, _ = settled(replicas=(6,))
     world.stop(HOME)
@@ -234,6 +243,7 @@ def all_lose_what_they_read(world):
     world.chain_cut.clear()
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     "accident",
     [

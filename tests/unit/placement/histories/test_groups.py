@@ -51,6 +51,7 @@ def appends(world):
 # all or none
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("customise", [None, with_channel])
 def test_a_group_is_bound_by_one_append(customise):
     for seed in seeds(3):
@@ -59,12 +60,14 @@ def test_a_group_is_bound_by_one_append(customise):
         assert appends(world) == [4], seed
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_group_larger_than_a_round_is_bound_by_one_append():
     world = calm(0, group("ranks", 50, TINY))
     world.run()
     assert appends(world) == [50]
 
 
+@pytest.mark.long(in_ci=True)
 def test_places_are_held_for_longer_than_one_reservation():
     ranks = group("ranks", 4, policy="LowestCost")
     world = calm(1, ranks, evaluation_s=SLOW, customise=costs_differ)
@@ -78,6 +81,7 @@ def costs_differ(node):
     node.core.local.traits = replace(node.core.local.traits, cost=(0, 100, 300, 600)[node.number])
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_new_group_on_one_node_starts_as_soon_as_a_placement():
     took_s = {}
     for make in (workload, group):
@@ -90,6 +94,7 @@ def test_a_new_group_on_one_node_starts_as_soon_as_a_placement():
     assert took_s[group] == pytest.approx(took_s[workload], abs=0.5)
 
 
+@pytest.mark.long(in_ci=True)
 def test_with_room_for_four_of_five_nothing_starts_until_there_is_room_for_all():
     for seed in seeds(3):
         ranks = group("ranks", 5)
@@ -127,6 +132,7 @@ def test_the_places_of_a_group_that_does_not_fit_are_free_at_once():
     assert all(node.capacity.free() == world.capacity for node in world.nodes)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("organisations", ["aaab", "aabc"])
 def test_held_places_count_where_replicas_are_kept_apart(organisations):
     def set_up(node):
@@ -143,6 +149,7 @@ def test_held_places_count_where_replicas_are_kept_apart(organisations):
     assert used or world.shown(ranks)[0].message.startswith("3 places are needed at once")
 
 
+@pytest.mark.long(in_ci=True)
 def test_further_replicas_start_together_or_not_at_all():
     ranks = group("ranks", 2)
     world = calm(0, ranks)
@@ -158,6 +165,7 @@ def test_further_replicas_start_together_or_not_at_all():
     assert appends(world) == [2, 2]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("replicas", "running"), [(6, 6), (7, 5)])
 def test_the_replicas_of_a_dead_node_start_together_or_not_at_all(replicas, running):
     ranks = group("ranks", replicas, HALF)
@@ -169,6 +177,7 @@ def test_the_replicas_of_a_dead_node_start_together_or_not_at_all(replicas, runn
     assert world.running(ranks) == running
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_drained_node_hands_over_replicas_of_a_group():
     for seed in seeds(3):
         calm(seed, group("ranks", 4, SMALL, policy="Spread"), drained=2).run()
@@ -179,6 +188,7 @@ def hostile(seed, **rest):
     return GroupWorld(seed, workloads, quiet_at=40, **rest)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("customise", [None, with_channel, all_ranks_act])
 def test_no_partial_start_in_a_hostile_world(customise):
     for seed in seeds(HISTORIES // 12):
@@ -222,6 +232,7 @@ def from_both_ends(node):
     node.core.local.traits = replace(node.core.local.traits, latencies_ms={"": (300, 150, 50, 0)[node.number]})
 
 
+@pytest.mark.long(in_ci=True)
 def test_of_two_groups_that_want_the_last_places_one_starts():
     for seed in seeds(3):
         contest(seed, faults=NoFaults(), quiet_at=0).run(until_s=300)
@@ -229,6 +240,7 @@ def test_of_two_groups_that_want_the_last_places_one_starts():
         contest(seed).run(until_s=500)
 
 
+@pytest.mark.long(in_ci=True)
 def test_twin_that_waits_for_room_and_keeps_its_places(monkeypatch):
     def keeps(self, found, reason, message):
         self._host.backlog.later(self._missing(found), None)
@@ -243,6 +255,7 @@ def test_twin_that_waits_for_room_and_keeps_its_places(monkeypatch):
     assert caught(make, "not every replica is bound", until_s=40) is not None
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_group_that_waits_leaves_the_room_free_most_of_the_time():
     ranks, site = group("ranks", 5), workload("site", 4)
     world, samples = calm(0, ranks), []
@@ -254,6 +267,7 @@ def test_a_group_that_waits_leaves_the_room_free_most_of_the_time():
     world.until(lambda: world.running(site) == 4, seconds=60)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_group_that_waits_keeps_to_its_share_of_the_hourly_limit():
     def counted(node):
         node.view.hourly = 1000
@@ -275,6 +289,7 @@ def never_ends(monkeypatch):
     monkeypatch.setattr(searches.GroupSearches, "_look_at", lambda self, search: [])
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_winner_ends_a_place_at_the_limit_whatever_its_coordinator_asks(monkeypatch, restarts):
     never_ends(monkeypatch)
@@ -292,6 +307,7 @@ def test_a_winner_ends_a_place_at_the_limit_whatever_its_coordinator_asks(monkey
     assert first.isdisjoint(binding.leaf for node in world.nodes for binding in node.journal.bindings.all())
 
 
+@pytest.mark.long(in_ci=True)
 def test_twin_whose_limit_begins_anew_with_each_request(monkeypatch):
     never_ends(monkeypatch)
     keep = Holds.on_keep
@@ -305,6 +321,7 @@ def test_twin_whose_limit_begins_anew_with_each_request(monkeypatch):
     assert caught(lambda seed: calm(seed, group("ranks", 4)), "longer than the limit", until_s=60) is not None
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_search_that_takes_too_long_says_so():
     ranks = group("ranks", 4, policy="LowestCost")
     world = calm(1, ranks, evaluation_s=SLOW, customise=costs_differ, settings=replace(GROUP_SETTINGS, hold_s=10.0))
@@ -329,6 +346,7 @@ def slow_to_bind(node):
     groups._look_at = lambda search: look(search) if node.world.now > (search.held_since_s or 0) + 1.5 else []
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("step", [KeepPlaces, Append, Bound])
 @pytest.mark.parametrize("fallen_s", [0.5, 1e9])
 def test_the_group_starts_although_its_coordinator_dies(step, fallen_s):
@@ -338,6 +356,7 @@ def test_the_group_starts_although_its_coordinator_dies(step, fallen_s):
         assert world.falls is None, "it died"
 
 
+@pytest.mark.long(in_ci=True)
 def test_twin_whose_winners_wait_for_a_dead_coordinator(monkeypatch):
     def for_ever(node):
         slow_to_bind(node)
@@ -354,6 +373,7 @@ def test_twin_whose_winners_wait_for_a_dead_coordinator(monkeypatch):
     assert caught(make, "not every replica is bound", until_s=60) is not None
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_place_on_a_node_that_dies_is_found_again_before_anything_starts(monkeypatch):
     ranks = group("ranks", 3, policy="LowestCost")
     world = calm(1, ranks, evaluation_s=SLOW, customise=costs_differ, nodes=4)

@@ -30,6 +30,7 @@ def test_who_is_always_faster_stops_no_shard(faster):
     assert len(world.chain.rows(world.chain.number)) > 100, "nobody was hindered"
 
 
+@pytest.mark.long(in_ci=True)
 def test_nor_does_who_appends_before_others_could_answer(monkeypatch):
     """Each append makes a coordinator ask everybody anew what they hold, so that it never comes to a round that could be void."""
     monkeypatch.setattr(World, "travel_s", lambda world: 0.6 * world.block_s)

@@ -102,6 +102,7 @@ def test_with_five_members_a_liar_changes_nothing_in_a_hostile_world():
         wide(seed, lies, faults=Faults(World(seed).dice, scale=0.5)).run(until_s=200)
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_member_more_than_needed_evaluates_and_another_only_when_one_is_silent():
     world = wide(3, None, faults=NoFaults(), quiet_at=0)
     world.run(until_s=60)
@@ -118,6 +119,7 @@ def test_one_member_more_than_needed_evaluates_and_another_only_when_one_is_sile
     assert world.watch.offers.get(False, 0) == 0, "four answer in the end"
 
 
+@pytest.mark.long(in_ci=True)
 def test_one_node_that_holds_the_whole_key_decides_and_says_that_nobody_checked():
     world = World(2, committee=1, threshold=1, faults=NoFaults(), quiet_at=0)
     world.run(until_s=60)
@@ -136,12 +138,14 @@ def test_with_three_members_lies_are_noticed_and_nothing_is_placed_by_them():
     assert disputed > HISTORIES // 2
 
 
+@pytest.mark.long(in_ci=True)
 def test_without_the_liar_the_other_two_go_on_unchecked():
     world = narrow(5, lies, faults=NoFaults(), quiet_at=0, killed=((LIAR, 10.0, 1e9),))
     world.run(until_s=200)
     assert world.watch.offers[False] > 0
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("sealed", "match"), [(False, "does not name"), (True, "gives its parts away")])
 def test_a_combiner_that_believes_anybody_is_found_out(sealed, match):
     def world(seed):
@@ -184,6 +188,7 @@ def takes_every_reason(node):
     node.core.member._checks = [check for check in MEMBER_CHECKS if check not in (exclusions_are_founded, refusals_are_private)]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("reason", "sealed", "match"),
     [
@@ -245,6 +250,7 @@ def test_nobody_is_made_silent(monkeypatch, looks, match):
         world(None)(seed).run(until_s=25, must_settle=False)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_that_its_coordinator_cannot_hear_is_heard_by_way_of_others():
     """From node 3 to node 1 nothing gets through; it still gets replicas of the workloads that node 1 places."""
     world = World(4, faults=NoFaults(), quiet_at=0, capacity=HALF, replicas=(4, 4), cut=((VICTIM, EVIL),))
@@ -255,6 +261,7 @@ def test_a_node_that_its_coordinator_cannot_hear_is_heard_by_way_of_others():
     assert all(victim.peer in entry.commits for entry in decided)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_candidate_that_serves_some_members_only_is_one_that_serves_all():
     """It sends its telemetry to one of three members; that one gives it to the others."""
 
@@ -269,6 +276,7 @@ def test_a_candidate_that_serves_some_members_only_is_one_that_serves_all():
     assert reasons.QUORUM_MISSING not in [reason for node in world.nodes for reason in node.reports.history]
 
 
+@pytest.mark.long(in_ci=True)
 def test_an_honest_coordinator_asks_whom_others_see_alive():
     """It alone holds a node to be gone, for ever: that costs a round that the others refuse, and no placement."""
 
@@ -320,6 +328,7 @@ def test_packing_fills_one_node(seed):
     assert len(set(nodes_of(world, world.workloads[0]))) == 1, seed
 
 
+@pytest.mark.long(in_ci=True)
 def test_replicas_that_are_apart_stay_so_in_a_hostile_world():
     for seed in seeds(HISTORIES // 2):
         world = World(seed, replicas=(3, 2), apart=True)

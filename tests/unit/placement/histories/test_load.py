@@ -53,6 +53,7 @@ def by_coordinator(world, coordinators):
     return Counter(shard_of(object_id) % coordinators for object_id in world.placed_s)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("coordinators", "times"), [(4, 1), (1, 10), (4, 10), (16, 10)])
 def test_the_committee_decides_as_much_as_it_can_however_much_is_asked(monkeypatch, coordinators, times):
     world = flood(monkeypatch, coordinators, times)
@@ -122,6 +123,7 @@ def first_come(node):
     node.core.coordinator._turns.order = lambda waiting, of: list(waiting)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(("customise", "soon"), [(None, True), (first_come, False)])
 def test_a_namespace_does_not_wait_for_another_one_s_flood(monkeypatch, customise, soon):
     world = flood(monkeypatch, 1, 10, customise=customise, namespace_of=small_among_many)

@@ -62,6 +62,7 @@ def is_caught(match, customise=None, **more):
 # honest nodes
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("policy", ["BinPack", "Spread"])
 def test_thirty_replicas_are_placed_in_a_few_decisions(policy):
     world = calm(1, nodes=8, replicas=(30,), policy=policy)
@@ -165,6 +166,7 @@ def test_a_node_that_says_too_much_is_found_out(broken, match):
 BLOCKERS = [liars.hides_its_mark, liars.keeps_silent, liars.claims_bad_parts, liars.always_refuses]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("blocks", BLOCKERS)
 def test_a_candidate_that_is_always_best_and_takes_nothing_blocks_nobody(blocks):
     liar = at([VICTIM], liars.claims_the_best, blocks)
@@ -175,12 +177,14 @@ def test_a_candidate_that_is_always_best_and_takes_nothing_blocks_nobody(blocks)
         World(seed + BLOCKERS.index(blocks), sealed=True, customise=liar).run(until_s=200)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("policy", ["BinPack", "Spread"])
 def test_nor_do_all_candidates_but_one(policy):
     world = calm(1, at(range(6), liars.claims_the_best, liars.hides_its_mark), nodes=7, replicas=(2,), policy=policy)
     assert placed(world)[6] == 2
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_coordinator_that_never_asks_for_more_marks_would_be_blocked(monkeypatch):
     monkeypatch.setattr(attempts, "marks_for", lambda manner, replicas, steps, progress: 1)
     world = calm(0, at([VICTIM], liars.claims_the_best, liars.hides_its_mark), replicas=(1,))
@@ -189,6 +193,7 @@ def test_a_coordinator_that_never_asks_for_more_marks_would_be_blocked(monkeypat
     assert not any(node.live() for node in world.nodes)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_candidate_that_shows_parts_without_a_mark_gets_no_offer(monkeypatch):
     def world(seed):
         return calm(seed, at([VICTIM], liars.has_no_room, liars.always_shows), evil=VICTIM, replicas=MANY)
@@ -208,6 +213,7 @@ def only_the_victim_has_room(spoils):
     return together(at([EVIL], spoils), at(others, liars.has_no_room))
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("spoils", SPOILERS)
 def test_with_five_members_a_candidate_wins_in_spite_of_a_spoilt_box(spoils):
     world = calm(0, only_the_victim_has_room(spoils), replicas=(2, 1, 1), **WIDE)
@@ -218,6 +224,7 @@ def test_with_five_members_a_candidate_wins_in_spite_of_a_spoilt_box(spoils):
         World(seed, sealed=True, customise=only_the_victim_has_room(spoils), replicas=(2, 1), **WIDE).run(until_s=200)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("spoils", SPOILERS)
 def test_with_three_members_a_spoilt_box_costs_its_candidate_the_place_and_no_workload(spoils):
     world = calm(0, together(at([EVIL], spoils), at([VICTIM], liars.claims_the_best)))
@@ -225,6 +232,7 @@ def test_with_three_members_a_spoilt_box_costs_its_candidate_the_place_and_no_wo
     assert world.watch.offers.keys() == {True}
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_flipped_mark_makes_no_winner_of_an_unmarked_node():
     world = calm(0, together(at([EVIL], liars.lies_to_one), at([VICTIM], liars.claims_the_worst)), **WIDE)
     assert placed(world)[VICTIM] == 0
@@ -238,6 +246,7 @@ def of_evil(world):
     return [one for one in decisions(world) if one.coordinator == world.peers[EVIL]]
 
 
+@pytest.mark.long(in_ci=True)
 def test_swapped_boxes_open_for_nobody():
     world = calm(0, at([EVIL], liars.swaps_boxes), replicas=MANY)
     world.run(until_s=12, must_settle=False)
@@ -268,6 +277,7 @@ def serve_everybody(monkeypatch):
     monkeypatch.setattr(content_keys, "shown_max", lambda replicas: 64)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("cheats", "break_it", "match"),
     [
@@ -292,6 +302,7 @@ def allows_any_marks(node):
     node.core.member._checks = [check for check in MEMBER_CHECKS if check is not marks_are_needed]
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_coordinator_gets_no_more_marks_than_it_needs(monkeypatch):
     cheat(monkeypatch, lambda local, opened: replace(opened, circuit="default-top-4-of-4"))
     assert is_caught("more marks than", allows_any_marks, evil=EVIL, replicas=MANY)
@@ -301,6 +312,7 @@ def test_a_coordinator_gets_no_more_marks_than_it_needs(monkeypatch):
     assert not of_evil(world)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.simulation
 def test_histories_with_faults_settle_under_exact_marks(monkeypatch, seed):

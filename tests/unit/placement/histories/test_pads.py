@@ -25,6 +25,7 @@ def test_a_peaceful_cluster_places_everything_once_its_pads_are_held():
     assert all(node.core.member._padded or not node.core.member._telemetry for node in world.nodes)
 
 
+@pytest.mark.long(in_ci=True)
 def test_more_rounds_than_a_batch_has_pads():
     before = TALLY["batches of pads"]
     world = World(2, faults=NoFaults(), quiet_at=0, replicas=(1,) * 14, encoding=PADDED)
@@ -32,6 +33,7 @@ def test_more_rounds_than_a_batch_has_pads():
     assert TALLY["batches of pads"] - before > len(world.nodes)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("part", range(2))
 def test_pads_in_a_hostile_world(part):
     """Members and candidates crash, batches get lost, everything comes late and twice."""
@@ -39,6 +41,7 @@ def test_pads_in_a_hostile_world(part):
         World(seed, encoding=PADDED).run()
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("part", range(2))
 def test_demands_under_pads_in_a_hostile_world(part):
     """Winners that are not in the committee fetch the demand first, and may not get it at once."""
@@ -46,6 +49,7 @@ def test_demands_under_pads_in_a_hostile_world(part):
         World(seed, encoding=ALL_PADDED, workloads=padded(2, SMALL)).run()
 
 
+@pytest.mark.long(in_ci=True)
 def test_who_asks_another_question_than_its_workload_does_gets_no_place():
     other = Figures(cpu_milli=100, memory_bytes=GIB // 2, disk_bytes=GIB, gpu_count=0)
     workloads = padded(2, SMALL, instead=other)

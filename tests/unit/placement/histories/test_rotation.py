@@ -39,6 +39,7 @@ def test_replicas_stay_where_they_run_and_lost_ones_are_placed_in_the_new_epoch(
     assert {after[key].epoch for key in moved} == {2}
 
 
+@pytest.mark.long(in_ci=True)
 def test_rounds_of_both_epochs_run_side_by_side():
     """Nodes read of the rotation at different moments, while the first rounds are under way."""
     world = RotatingWorld(1, rotates_s=0.0, replicas=(1,) * 12, faults=NoFaults(lag_s=1.0), quiet_at=6)
@@ -46,6 +47,7 @@ def test_rounds_of_both_epochs_run_side_by_side():
     assert {leaf.epoch for leaf in leaves(world).values()} == {1, 2}
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_rotation_in_a_hostile_world():
     for seed in seeds(HISTORIES // 4):
         RotatingWorld(seed, rotates_s=1.0 + seed % 11, confidential=seed % 3 == 0, drained=2).run(until_s=200)

@@ -47,17 +47,20 @@ def test_a_peaceful_cluster_places_everything_in_seconds():
     assert world.now - world.began < SETTINGS.lease_s, "a term changes on the way: its new coordinators ask who holds what"
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("part", range(6))
 def test_never_two_live_bindings_and_all_are_bound_when_the_faults_stop(part):
     for seed in seeds()[part::6]:
         World(seed).run()
 
 
+@pytest.mark.long(in_ci=True)
 def test_confidential_workloads_in_a_hostile_world():
     for seed in seeds(HISTORIES // 6):
         World(seed, confidential=True).run()
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_history_is_replayed_from_its_seed():
     first, second = World(7), World(7)
     first.run()
@@ -87,6 +90,7 @@ def watch_the_hand_over(node):
     holdings._end = ends
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_drained_node_hands_over_one_replica_after_the_other():
     handed_over = []
     for seed in range(6):
@@ -97,11 +101,13 @@ def test_a_drained_node_hands_over_one_replica_after_the_other():
     assert all(ready and reason == reasons.SUPERSEDED for _, ready, reason in handed_over)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_node_is_drained_in_a_hostile_world():
     for seed in seeds(HISTORIES // 3):
         World(seed, drained=DRAINED).run()
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_confidential_workload_is_handed_over():
     for seed in seeds(HISTORIES // 6):
         World(seed, drained=DRAINED, confidential=True).run()
@@ -120,6 +126,7 @@ def forgets_who_held(node):
     leases.reply = lambda renew, **how: (leases._earlier.clear(), reply(renew, **how))[1]
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("broken", [believes_its_append, forgets_who_held])
 def test_a_broken_hand_over_is_found_out(broken):
     def world(customise):
@@ -248,6 +255,7 @@ def test_three_coordinators_at_once_are_held_apart_by_the_log():
 # a coordinator that dies at any step
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     "step",
     [Open, Inputs, ReleaseRequest, MarkBoxes, Offer, KeyRequest, MarkKeyRequest, Append, Bound],
@@ -310,6 +318,7 @@ def without(check):
     return broken
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("change", "broken", "match"),
     [
@@ -328,6 +337,7 @@ def test_a_cheating_coordinator_gets_nothing_from_honest_members(monkeypatch, ch
         World(seed, evil=EVIL).run(until_s=40, must_settle=False)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_round_is_decided_once_whatever_its_coordinator_opens_under_its_name():
     """In the form in which it has the name that its coordinator likes."""
 
@@ -415,6 +425,7 @@ def test_a_copied_ciphertext_is_never_evaluated_by_honest_members():
         World(seed, customise=copies, replicas=(2, 1) * 3).run(until_s=40, must_settle=False)
 
 
+@pytest.mark.long(in_ci=True)
 def test_telemetry_that_never_comes_only_costs_its_candidate_the_round():
     def mute(node):
         if node.number == EVIL:

@@ -50,6 +50,7 @@ def replaced_after_s(seed, block_s, spoil=lambda node: None, *, kind=World, hour
     return world.now - died_s
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("block_s", [0.1, 0.25, 2.0, 12.0])
 def test_a_dead_node_s_replicas_are_replaced_as_fast_whatever_the_chain(block_s):
     assert max(replaced_after_s(seed, block_s) for seed in range(2)) < most_s(block_s)
@@ -60,6 +61,7 @@ def only_listens(node):
     node.core.coordinator.shards.call_roll = lambda shards: []
 
 
+@pytest.mark.long(in_ci=True)
 def test_on_a_fast_chain_a_coordinator_that_only_listens_is_found_out():
     assert any(replaced_after_s(seed, 0.1, only_listens, sealed=False) > most_s(0.1) for seed in range(6))
 
@@ -74,6 +76,7 @@ class Still(World):
             self.after(self.block_s, self.mine)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("kind", [World, Still])
 def test_neither_the_end_of_an_hour_nor_a_chain_that_stood_still_holds_it_up(kind, monkeypatch):
     """Without empty blocks an append can be the first block of an hour that has other coordinators: then the next one counts."""

@@ -33,6 +33,7 @@ def asked(seed, question, *others, **rest):
     return GroupWorld(seed, [question, *others], done=is_answered, **({"faults": NoFaults(), "quiet_at": 0} | rest))
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("policy", ["BinPack", "Spread"])
 @pytest.mark.parametrize(("replicas", "places"), [(1, 1), (8, 8), (9, 8), (40, 8)])
 def test_a_trial_counts_the_places_and_has_given_them_back_when_it_answers(policy, replicas, places):
@@ -74,6 +75,7 @@ def test_a_trial_waits_for_the_committee():
     assert world.found(question) == 2
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_with_more_replicas_is_another_question():
     question = trial("fits", 2)
     world = asked(0, question)
@@ -83,6 +85,7 @@ def test_a_trial_with_more_replicas_is_another_question():
     world.until(lambda: world.found(question) == 4)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_asks_for_each_replica_where_its_data_is():
     """The first round has 32 replicas whose data is on no single node."""
     places = (*[APART] * 32, *[place_of(identity_of(1).peer_id)[-SHORT_PLACE_CHARS:]] * 3)
@@ -110,11 +113,13 @@ def ask_once(seed):
         raise Broken(f"seed {seed}: a trial was asked again, or its answer is lost")
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_is_asked_once_and_its_answer_outlives_any_one_node():
     for seed in seeds(2):
         ask_once(seed)
 
 
+@pytest.mark.long(in_ci=True)
 def test_twin_that_keeps_the_answer_to_itself(monkeypatch):
     take = TrialAnswers.on_answer
     monkeypatch.setattr(
@@ -124,6 +129,7 @@ def test_twin_that_keeps_the_answer_to_itself(monkeypatch):
         ask_once(0)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_trial_is_answered_in_a_hostile_world():
     for seed in seeds(HISTORIES // 12):
         question = trial("fits", 9, HALF, confidential=True)
@@ -136,6 +142,7 @@ def binds_trials(monkeypatch):
     monkeypatch.setattr(GroupSearches, "hold", lambda self, waiting: False)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("confidential", [False, True])
 @pytest.mark.parametrize("channel", [False, True])
 def test_winners_and_members_refuse_a_trial_that_a_coordinator_binds(monkeypatch, channel, confidential):

@@ -25,6 +25,7 @@ def test_two_members_place_and_say_that_nobody_checked(nodes):
     assert world.watch.offers.keys() == {False}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", range(4))
 def test_two_members_place_everything_after_faults(seed):
     world = World(seed, nodes=2, **TWO)

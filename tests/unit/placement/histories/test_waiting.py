@@ -134,6 +134,7 @@ def test_news_of_room_is_followed_at_once_unless_there_was_too_much_of_it(table)
     assert all(any(0 <= at_s - heard_s <= LAN.backoff_min_s for at_s in times_s) for heard_s in news_s)
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_year_of_a_hundred_placements_a_day_and_five_waiting_replicas_fits_into_one_epoch(table):
     """A placement takes two decisions at most, unless nodes refuse it."""
     dice = Dice(1)

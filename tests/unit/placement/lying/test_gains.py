@@ -69,6 +69,7 @@ def named(value):
     return getattr(value, "__name__", None)
 
 
+@pytest.mark.long(in_ci=True)
 def test_three_liars_of_this_seed_gain_nothing():
     some = [("stand-in in the committee", lies.places_what_runs), CASES[-5], CASES[-2]]
     assert [gains(FIRST_SEED, *case) for case in some] == [[]] * 3

@@ -129,6 +129,7 @@ def test_a_holder_that_only_its_coordinator_does_not_hear_runs_on_and_the_user_i
     assert (world.running(), coordinator.reports.shown[key][0].reason) == (before, reasons.HELD_ELSEWHERE)
 
 
+@pytest.mark.long(in_ci=True)
 def test_scaling_down_may_end_any_replica(guarded):
     world = guarded()
     world.scale(world.workloads[0], 2)

@@ -57,6 +57,7 @@ def test_a_key_holder_that_remembers_nothing_serves_the_marked_node(run):
     assert (peer, share.piece) == (run.table.peers[MARKED], "resources")
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("forgery", FORGERIES)
 def test_a_key_holder_refuses(run, forgery):
     assert key_share(run.table, request_of(run, **FORGERIES[forgery](run))) == []
@@ -120,6 +121,7 @@ def test_another_coordinator_signs_the_leaf_of_a_marked_node(run):
     assert countersigned(run.table, accepted.proof.countersign((replace(accepted.leaf, transcript=bytes(32)),), 0)) == []
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("forgery", FORGERIES)
 def test_another_coordinator_refuses(run, forgery):
     (accepted,), changes = run.round.accepted(), FORGERIES[forgery](run)

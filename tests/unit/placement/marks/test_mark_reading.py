@@ -60,6 +60,7 @@ def test_refusals_are_named_to_nobody_and_no_offer_says_how_many_came_before():
     assert {shown.candidate for shown in run.kept[-1].shown} == refused
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_coordinator_s_secret_orders_the_marked_nodes_not_the_lot_or_the_first_answer():
     def first(seed):
         table = marks_table()
@@ -121,6 +122,7 @@ def test_repeated_and_late_answers_change_nothing():
         assert run.deliver(number, run.table.coordinator, answer) == []
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("way", SPOILERS)
 def test_one_more_member_is_asked_when_a_member_spoils_the_only_mark(way):
     run = MarkedRound(marks_table(4), fitting=(3,))
@@ -138,6 +140,7 @@ def test_a_spoilt_mark_fails_the_round_when_there_is_no_member_to_add():
     assert (run.round.failed.reason, run.offered) == (reasons.DECRYPTION_DISPUTED, [])
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("way", SPOILERS)
 def test_a_member_that_spoils_all_boxes_but_one_neither_picks_the_winner_nor_learns_that_mark(way):
     for fitting in ((1, 3), (2, 3)):

@@ -39,6 +39,7 @@ def test_a_marked_node_that_has_become_full_answers_as_an_unmarked_one_and_stays
     assert answers(run, MARKED) == answers(run, UNMARKED)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("way", SPOILERS)
 def test_spoilt_boxes_are_disputed_in_the_same_words_whatever_the_mark(way):
     run = MarkedRound(fitting=(MARKED,))

@@ -51,6 +51,7 @@ def test_a_stranger_that_is_alone_in_its_organisation_gets_an_offer_only_by_the_
     assert (peers[place] in dict(OffersApart(peers, (0, 1), SPREAD, (), tally).next())) is offered
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(200))
 def test_offers_keep_the_skew_in_any_order_of_answers(seed):
     dice = random.Random(seed)
@@ -71,6 +72,7 @@ def test_offers_keep_the_skew_in_any_order_of_answers(seed):
     assert (offers.over, len(offers.left), len(asked) <= shown_max(replicas)) == (True, replicas - counts.total(), True)
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(100))
 def test_a_node_never_forbids_what_the_coordinator_allows(seed):
     dice = random.Random(seed)

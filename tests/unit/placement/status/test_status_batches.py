@@ -39,6 +39,7 @@ async def at_rest(cluster, replicas=8):
     await asyncio.sleep(2)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("form", [STATUS, PADDED])
 async def test_many_renewals_are_one_message(tmp_path, form):
     async with Cluster(tmp_path, is_updated=form == STATUS) as cluster:
@@ -50,6 +51,7 @@ async def test_many_renewals_are_one_message(tmp_path, form):
         assert 0 < found[form] <= holders * others * (REST_S / renew_s + 1)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("form", [STATUS, PADDED])
 async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path, form):
     sizes = []
@@ -81,6 +83,7 @@ async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp
         assert found[RENEW] == 0
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
     async with Cluster(tmp_path, is_updated=False) as cluster:
         for member in cluster.members:
@@ -92,6 +95,7 @@ async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
         assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))
 
 
+@pytest.mark.long(in_ci=True)
 async def test_a_batch_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
     async with Cluster(tmp_path, is_updated=False) as cluster:
         await at_rest(cluster)

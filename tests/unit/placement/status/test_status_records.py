@@ -95,6 +95,7 @@ def test_only_the_number_follows_an_acknowledgement_until_the_receiver_restarts(
     assert world.home.reports.details[world.key].message == "run 1"
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_home_node_that_restarts_hears_again_why_a_replica_waits():
     world = Reporting(capacity=replace(NODE, cpu_milli=0))
     world.restart_home()
@@ -121,6 +122,7 @@ def test_a_sender_fills_only_its_own_room(monkeypatch):
     assert kept.keep(world.peers[2], records[2])
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("is_updated", [True, False])
 def test_the_queue_is_a_field_and_a_sentence_only_for_older_nodes(is_updated):
     world, queued = Reporting(capacity=replace(NODE, cpu_milli=0)), set()

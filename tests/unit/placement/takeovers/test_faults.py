@@ -11,6 +11,7 @@ pytestmark = pytest.mark.simulation
 FAULTY_S = 20
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("seed", seeds(HISTORIES // 2))
 def test_each_replica_runs_once_and_no_room_stays_kept(seed):
     world, strategy = SuccessionWorld(seed), Strategy(max_surge=1, max_unavailable=2)

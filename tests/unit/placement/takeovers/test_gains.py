@@ -39,6 +39,7 @@ def takes_whatever_fits(node):
     node.core.candidate.vacancies.fits = lambda *arguments: True
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("spoilt", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_node_s_answer_does_not_depend_on_what_it_has_free(spoilt):
     """An owner that could ask about a larger size this way would count out the room of one node, without any limit."""
@@ -99,6 +100,7 @@ def test_a_round_of_the_takeover_s_name_spares_it_no_check(monkeypatch):
     assert scene.shares() == 0
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_place_opens_no_replica_that_runs():
     scene = Scene(policy="Spread")
     del scene.world.control

@@ -31,6 +31,7 @@ def rolled_out(world, replicas, strategy, *, first=None, **second):
     return world.decisions - before
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize(
     ("replicas", "strategy", "decisions"),
     [pytest.param(30, QUARTERS, 1, marks=pytest.mark.long), (3, Strategy(), 1), (2, IN_PLACE, 0), (3, RECREATE, 0)],
@@ -74,6 +75,7 @@ def test_a_node_that_declines_for_anti_affinity_ends_no_other_takeover():
     assert any(map(goes_on_after_a_refusal, range(1, 17)))
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_replica_that_was_not_ready_leaves_no_place():
     world = SuccessionWorld()
     world.ready = False
@@ -81,6 +83,7 @@ def test_a_replica_that_was_not_ready_leaves_no_place():
     assert world.heard(Takeover) == []
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_replica_with_data_takes_the_place_on_its_node():
     world = SuccessionWorld()
     data = {"policy": "Spread", "places": tuple(peer.hex()[-32:] for peer in world.peers[:3])}
@@ -90,6 +93,7 @@ def test_a_replica_with_data_takes_the_place_on_its_node():
     assert {key.replica: number for key, (number, _) in world.places(world.anchor("web", 3)).items()} == {0: 0, 1: 1, 2: 2}
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.parametrize("completions", [6, pytest.param(60, marks=pytest.mark.long)])
 def test_a_job_takes_one_decision_however_many_replicas_it_runs(completions):
     world = SuccessionWorld()
@@ -104,6 +108,7 @@ def run(world, number, figures=SMALL):
     return workload
 
 
+@pytest.mark.long(in_ci=True)
 def test_the_next_run_takes_the_place_of_the_last():
     world = SuccessionWorld()
     for number in range(3):
@@ -112,6 +117,7 @@ def test_the_next_run_takes_the_place_of_the_last():
     assert world.decisions == 1
 
 
+@pytest.mark.long(in_ci=True)
 def test_a_place_that_nobody_takes_ends_and_is_news_of_room():
     world = SuccessionWorld()
     rolled_out(world, 1, Strategy())

@@ -52,6 +52,7 @@ def test_what_asks_for_nothing_takes_room_and_is_refused_where_there_is_none(tab
     assert accept.replicas == (0, 1)
 
 
+@pytest.mark.long(in_ci=True)
 @pytest.mark.looptime
 async def test_a_closed_node_hands_over_what_it_runs_though_the_registry_has_it_active(tmp_path):
     async with Cluster(tmp_path) as cluster:

@@ -30,6 +30,7 @@ def give_leave(cluster):
         member.service.local.view.asker = lambda of: Asker(free=True)
 
 
+@pytest.mark.long(in_ci=True)
 async def test_it_comes_back_to_its_data_and_waits_while_that_node_is_away(tmp_path):
     async with Cluster(tmp_path) as cluster:
         give_leave(cluster)
@@ -65,6 +66,7 @@ async def test_data_comes_to_no_stranger_without_leave(tmp_path):
         assert cluster.holders(*cluster.keys(workload)) == [2]
 
 
+@pytest.mark.long(in_ci=True)
 async def test_places_in_an_annex_hold_a_replica_back_until_nodes_have_that(tmp_path):
     async with Cluster(tmp_path) as cluster:
         give_leave(cluster)

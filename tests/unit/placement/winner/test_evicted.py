@@ -24,6 +24,7 @@ async def evict(cluster, workload, *, at_once=False):
     return number
 
 
+@pytest.mark.long(in_ci=True)
 async def test_each_node_it_is_evicted_from_leaves_it_to_the_others(tmp_path, monkeypatch):
     monkeypatch.setattr(candidate, "EVICTED_FOR_S", KEPT_OFF_S)
     async with Cluster(tmp_path) as cluster:

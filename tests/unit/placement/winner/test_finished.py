@@ -29,6 +29,7 @@ async def test_finished_work_takes_no_room(tmp_path):
         assert member.capacity.free() == member.capacity.total()
 
 
+@pytest.mark.long(in_ci=True)
 async def test_what_ends_is_told_to_be_gone_once_nothing_of_it_runs(tmp_path):
     """Also by a coordinator that knows of it by its object alone."""
     async with Cluster(tmp_path) as cluster:

@@ -61,6 +61,7 @@ def test_the_operators_own_reach_what_it_allows() -> None:
     )
 
 
+@pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("seed", range(40))
 def test_veils_policies_narrow_as_on_a_machine(seed: int) -> None:
     chance = random.Random(seed)

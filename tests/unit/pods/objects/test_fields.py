@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from tests.unit.pods.objects.every_field import EVERYTHING_HERE, OBJECTS, every_field
 from tests.unit.pods.objects.instances import instance_of, workload
 from veil.agent.plan.references import in_place
@@ -143,6 +145,7 @@ def written(template: Obj) -> object:
 BEFORE = written(every_field())
 
 
+@pytest.mark.long(in_ci=True)
 def test_every_field_of_the_template_counts() -> None:
     assert isinstance(BEFORE, tuple)
     forgotten = []

@@ -68,6 +68,7 @@ def open_directories() -> int:
     return sum(one.is_dir() for one in Path("/proc/self/fd").iterdir())
 
 
+@pytest.mark.long(in_ci=True)
 def test_nothing_hides_below_a_path_that_is_too_long(tmp_path: Path) -> None:
     deep(tmp_path / "tree", 3000, beside=False)
     opened = open_directories()
