@@ -64,6 +64,7 @@ def doctor(capsys: pytest.CaptureFixture[str], rows: Sequence[NodeRow], *epochs:
     }
     client = MagicMock()
     client.version.return_value = {"gitVersion": f"v1-{__version__}"}
+    client.send.return_value.get.return_value = None  # the overview names no members' chain
     client.list.side_effect = lambda resource: {"items": nodes if resource.kind == "Node" else [active, *epochs]}
     with (
         patch("veil.client.blocking.BlockingClient", return_value=nullcontext(client)),
