@@ -229,6 +229,11 @@ class Backlog:
         if entry.setting is not None and entry.setting != setting:
             entry.attempts, entry.due_s, entry.setting = 0, self.local.now(), None
 
+    def reset_backoff(self, object_id: ObjectId, generation: Generation) -> None:
+        """Lets the template's next back-off be the shortest."""
+        for entry in self.of_template(object_id, generation):
+            entry.attempts = 0
+
     def hasten(self, object_id: ObjectId, generation: Generation, due_s: float) -> None:
         """Lets the template's next attempt begin by ``due_s``. Its decisions add to what the replicas owe."""
         for entry in self.of_template(object_id, generation):

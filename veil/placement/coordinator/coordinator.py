@@ -410,7 +410,9 @@ class Coordinator:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
         plan = self._openings.plan(group, parts.key_epoch, found, self._holders(found))
         if plan is NO_NODE_LACKS:
-            self.backlog.hasten(found.object_id, found.generation)  # looking costs no decision, and a node may be back soon
+            self.backlog.reset_backoff(
+                found.object_id, found.generation
+            )  # looking costs no decision, and a node may be back soon
         if isinstance(plan, RoundObstacle):
             return self._postpone(group, *plan)
         if self.queue.is_unanswered:
