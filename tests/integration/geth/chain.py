@@ -70,6 +70,11 @@ class Geth:
         self._transfers: set[int] = set()
         """The nonces of unfinished transfers. geth counts one a moment after it has accepted it, and may hand it out twice."""
 
+    @property
+    def pid(self) -> int:
+        assert self._process is not None
+        return self._process.pid
+
     def start(self) -> None:
         self._log.parent.mkdir(parents=True, exist_ok=True)
         command = [*self._command, "--dev.period", "1", "--http", "--http.api", "eth,net,web3,debug"]

@@ -6,6 +6,7 @@ import io
 import os
 import re
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -17,12 +18,14 @@ import pytest
 from msgspec import structs
 
 from bench.mesh.wires import wires
+from tests.doubles.ports import free_port
+from tests.integration.held import HELD_DEADLINE_S, held
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
-from tests.waiting import ENOUGH_S
+from tests.waiting import ENOUGH_S, until
 from veil.errors import ContainerFailed
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy
-from veil.services.carrier import haproxy, outgoing
+from veil.services.carrier import haproxy, outgoing, sites
 from veil.services.carrier.sites import PROGRAM, Sites
 from veil.services.state import Certificate, SiteRoute
 
@@ -215,6 +218,57 @@ async def test_a_haproxy_that_listens_late_is_not_taken_for_another_program(
         assert (await machine.serve(machine.site("shop.test"))).reason == "NotListening"
     proxy_status = await machine.serve(machine.site("other.test"))
     assert (proxy_status.ports, proxy_status.reason) == ((machine.http, machine.https), "")
+
+
+@pytest.mark.parametrize("step", ["-c", "-W"], ids=["check", "start"])
+async def test_a_haproxy_that_is_held_before_it_listens_serves_afterwards(
+    machine: Machine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    gate, opened, program = tmp_path / "gate", tmp_path / "opened", shutil.which(PROGRAM, path=search_path())
+    gate.write_text(f'#!/bin/sh\nwhile [ "$1" = {step} ] && [ ! -e {opened} ]; do sleep 0.02; done\nexec {program} "$@"\n')
+    gate.chmod(0o700)
+    monkeypatch.setattr(sites, "PROGRAM", str(gate))
+    with monkeypatch.context() as hurried:
+        hurried.setattr(sites, "CHECK_S", 1.0)
+        assert (await machine.serve(machine.site("shop.test"))).reason == "NotListening"
+    opened.touch()
+
+    async def is_mended() -> bool:
+        return not (await machine.serve(machine.site("shop.test"))).reason
+
+    await until(is_mended, every_s=0.1)
+    assert await is_served(machine, "shop.test")
+
+
+@pytest.mark.parametrize("has_new_port", [False, True])
+async def test_a_haproxy_that_is_held_at_a_reload_gets_the_rules_that_follow(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch, has_new_port: bool
+) -> None:
+    await machine.serve(machine.site("shop.test"))
+    process = proxy.running(machine.directory)
+    assert process is not None
+    await until(lambda: hears_reloads(process.pid))
+    if has_new_port:
+        machine.http = free_port()
+        machine.state = structs.replace(machine.state, site_ports=(machine.http, machine.https))
+    with monkeypatch.context() as hurried, held(process.pid):
+        hurried.setattr(proxy, "ENDS_S", HELD_DEADLINE_S / proxy.ASKED_MAX)
+        assert (await machine.serve(machine.site("late.test"))).reason == "NotListening"
+    await until(lambda: is_served(machine, "late.test"), despite=(aiohttp.ClientError,))
+    status = await machine.serve(machine.site("shop.test"))
+    assert (status.ports, status.reason) == ((machine.http, machine.https), "")
+    await until(lambda: is_served(machine, "shop.test"), every_s=0.1, despite=(aiohttp.ClientError,))
+
+
+def hears_reloads(pid: int) -> bool:
+    """True once haproxy's master sleeps in its loop: it ignores the signal while it starts."""
+    status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    heard = int(status["SigCgt"], 16) & ~int(status["SigBlk"], 16)
+    return "sleeping" in status["State"] and bool(heard >> (signal.SIGUSR2 - 1) & 1)
+
+
+async def is_served(machine: Machine, host: str) -> bool:
+    return (await ask(machine, host))[0] == 200
 
 
 async def test_haproxy_does_with_what_the_service_unit_leaves_it(

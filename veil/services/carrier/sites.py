@@ -100,8 +100,9 @@ class Sites:
         if usable := tuple(port for port in ports if port):
             wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
             if process is None or wanted != self._given:
-                await self._give(program, wanted, process)
+                await self._write(program, wanted)
                 try:
+                    await self._load(program, wanted, process)
                     await self._until_open(list(usable))
                 except ContainerFailed as error:  # a slow haproxy may still open them, and is no other program then
                     return self._failed(usable, error)
@@ -114,7 +115,7 @@ class Sites:
     def _failed(self, ports: tuple[int, ...], error: Exception) -> ProxyStatus:
         return ProxyStatus(ports if proxy.running(self._beside) else (), "NotListening", str(error))
 
-    async def _give(self, program: str, wanted: dict[str, str], process: ProcessId | None) -> None:
+    async def _write(self, program: str, wanted: dict[str, str]) -> None:
         """Raises ContainerFailed for what haproxy does not take: it goes on with what it has."""
         new = self._directory.with_name(f".{DIRECTORY}.new")
         shutil.rmtree(new, ignore_errors=True)
@@ -124,9 +125,13 @@ class Sites:
             (new / name).write_text(text.replace(f"{self._directory}/", f"{new}/"))
         await _check(program, new / CONFIGURATION)
         shutil.rmtree(new)
+        self._given = {}  # a slow haproxy may read the new files after this process has given up on it
         for name, text in wanted.items():
             (self._directory / name).touch(mode=0o600)
             (self._directory / name).write_text(text)
+
+    async def _load(self, program: str, wanted: dict[str, str], process: ProcessId | None) -> None:
+        """Has haproxy read the written files. Raises ContainerFailed."""
         if process is not None:
             await proxy.renew(process)
         else:
