@@ -227,8 +227,11 @@ class ContainerdRuntime:
         async with self._locks[id]:
             made, opened = self._ready.pop(id, (None, {}))
             if made is not None and opened == _inodes(opened):  # logs may have been put aside since, a network made anew
-                with contextlib.suppress(VeilError):  # its shim may have died; what is wrong is found out below
+                try:
                     return await self._let_go(made)
+                except VeilError as error:  # its shim may have died; what is wrong is found out below
+                    if _is_unanswered(error):  # its program may have run and ended, and would run again below
+                        raise
             record, task, mounts = await self._look_up(id)
             if task is not None and task.state is ContainerState.RUNNING:
                 return view(record, task)
@@ -380,7 +383,7 @@ class ContainerdRuntime:
         mounts = await self._snapshots.prepare(spec.id, image.chain)
         with contextlib.suppress(VeilError):  # the start tries again, and says what is wrong
             await self._create_task(record, mounts)
-            self._ready[spec.id] = record, _inodes(filter(os.path.isabs, (str(spec.stdout), str(spec.stderr), spec.network)))
+            self._ready[spec.id] = record, _opened_by(record)
         return view(record, None)
 
     async def _fill_volumes(self, spec: ContainerSpec, image: UnpackedImage) -> None:
@@ -398,10 +401,15 @@ class ContainerdRuntime:
 
     async def _let_go(self, record: Any) -> Container:
         """Start a task that is made. The record says so first: what was started must never look as if it had not been."""
-        await self._set_labels(record, {STARTED: repr(time.time())})
-        with self.weight.starting():
-            await self._limit_cpu(record)
-            pid = await self._tasks.start(record.id)
+        try:
+            await self._set_labels(record, {STARTED: repr(time.time())})
+            with self.weight.starting():
+                await self._limit_cpu(record)
+                pid = await self._tasks.start(record.id)
+        except VeilError as error:
+            if _is_unanswered(error):  # the next start uses this task: killing it would look like the end of a run
+                self._ready[record.id] = record, _opened_by(record)
+            raise
         return view(record, Task(id=record.id, state=ContainerState.RUNNING, pid=pid, exit_code=0, finished_s=0.0))
 
     async def _limit_cpu(self, record: Any) -> None:
@@ -558,6 +566,18 @@ def _while_cleaning_up() -> AsyncRetrying:
         stop=stop_after_delay(CLEANUP_DEADLINE_S),
         reraise=True,
     )
+
+
+def _is_unanswered(error: VeilError) -> bool:
+    """True if containerd may or may not have done what it was asked."""
+    return isinstance(error, RuntimeUnavailable) and not isinstance(error, ShimGone)
+
+
+def _opened_by(record: Any) -> dict[str, int]:
+    """Returns the logs and the network that a task of the record has opened, with their inodes."""
+    namespaces = json.loads(record.spec.value)["linux"]["namespaces"]
+    networks = [namespace.get("path", "") for namespace in namespaces if namespace["type"] == "network"]
+    return _inodes(filter(os.path.isabs, (record.labels[STDOUT], record.labels[STDERR], *networks)))
 
 
 def _inodes(paths: Iterable[str]) -> dict[str, int]:
