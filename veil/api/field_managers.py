@@ -1,8 +1,7 @@
 """Server-side apply gives each field of an object to the manager that applied it.
 
-Maps are granular, and so are lists whose items have a key, such as containers and their variables; every other list is one field.
 A manager that changes an applied field by other means owns it from then on, and the next apply of another value is a conflict.
-`veil apply` undoes such changes, as `kubectl apply` does without --server-side.
+`veil apply` undoes such changes, as `kubectl apply` does without --server-side, and overrules a sync until the next one.
 https://kubernetes.io/docs/reference/using-api/server-side-apply/
 """
 
@@ -15,27 +14,28 @@ import msgspec
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.status import Rejected
 from veil.errors import ManifestInvalid
-from veil.manifest.fates.judging import misspelt
-from veil.manifest.kubernetes.strategic import MERGE_KEYS
+from veil.gitops.field_paths import (
+    FIELD_DEPTH_MAX,
+    ITEM,
+    Path,
+    empty_parts,
+    fields_of,
+    item_key,
+    remove_field,
+    set_field,
+    value_at,
+)
+from veil.gitops.owned_fields import SYNC, without_dropped
 from veil.manifest.validation.validate import validate
 from veil.manifest.values.located import Located
 from veil.types import Obj
 
 MANAGERS_MAX = 64
-FIELD_DEPTH_MAX = 64
-
-Path = tuple[str, ...]
-"""Names of fields, and of lists' items what :func:`_key` gives."""
-
-_ITEM = "k:"
 
 APPLY, UPDATE = "Apply", "Update"
 
 VEIL = "veil"
 """The manager of `veil apply` and of the console."""
-
-_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
-"""The parts of metadata that can be owned; name, uid and so on are the server's."""
 
 
 def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str) -> Obj:
@@ -44,23 +44,28 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
     Raises Rejected (409, Conflict) with one cause for each field that another manager applied with another value, unless
     ``force``, which takes those fields over.
     """
+    live = without_dropped(live, applied) if live and manager == SYNC else live
     new: Obj = (
-        copy.deepcopy(live) if live else {key: applied[key] for key in applied if key in ("apiVersion", "kind", *_empty(applied))}
+        copy.deepcopy(live)
+        if live
+        else {key: applied[key] for key in applied if key in ("apiVersion", "kind", *empty_parts(applied))}
     )
     metadata = new.setdefault("metadata", {})
     entries: list[Obj] = metadata.pop("managedFields", None) or []
     metadata |= {key: applied["metadata"][key] for key in ("name", "namespace") if key in applied["metadata"]}
-    mine = _fields(applied)
+    mine = fields_of(applied)
     own = (manager, APPLY)
-    before = {path for entry in entries if _owner(entry) == own for path in _paths(entry["fieldsV1"])}
+    before = {path for entry in entries if _owner(entry) == own and manager != SYNC for path in _paths(entry["fieldsV1"])}
     before |= _applied_by_kubectl(live) if live and manager == VEIL else set()
     theirs = [(entry, set(_paths(entry["fieldsV1"]))) for entry in entries if _owner(entry) != own]
-    _settle(live, mine, theirs, lambda entry: force or (manager == VEIL and _owner(entry)[1] == UPDATE))
+    _settle(
+        live, mine, theirs, lambda entry: force or (manager == VEIL and (_owner(entry)[1] == UPDATE or entry["manager"] == SYNC))
+    )
     kept = {path for _, paths in theirs for path in paths}
     for path in before - mine.keys() - kept:
-        _remove(new, path)
+        remove_field(new, path)
     for path, value in mine.items():
-        _set(new, path, copy.deepcopy(value))
+        set_field(new, path, copy.deepcopy(value))
     _order(new, mine)
     left = {_owner(entry): {**entry, "fieldsV1": _tree(paths)} for entry, paths in theirs if paths}
     left[own] = _entry(entries, manager, applied, mine, now)
@@ -76,12 +81,12 @@ def _applied_by_kubectl(live: Obj) -> set[Path]:
     """Returns the labels and fields that `kubectl apply` has set, so that `veil apply` removes those that it lacks."""
     text = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     try:
-        fields = _fields(validate(Located(msgspec.json.decode(text)), rules=False)) if text else {}
+        fields = fields_of(validate(Located(msgspec.json.decode(text)), rules=False)) if text else {}
     except (msgspec.DecodeError, ManifestInvalid):
         return set()
     paths = {path for path in fields if path[0] == "spec" or path[:2] == ("metadata", "labels")}
     # A value that was changed since is no longer kubectl's. Lists and maps are stored in another form, so they always count.
-    return {path for path in paths if isinstance(fields[path], list | dict) or str(_at(live, path)) == str(fields[path])}
+    return {path for path in paths if isinstance(fields[path], list | dict) or str(value_at(live, path)) == str(fields[path])}
 
 
 def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
@@ -94,8 +99,8 @@ def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
     taken: set[Path] = set()
     for entry in live["metadata"].get("managedFields") or []:
         paths = set(_paths(entry["fieldsV1"]))
-        changed = {path for path in paths if _at(live, path) != _at(new, path)}
-        taken |= {path for path in changed if _at(new, path) is not None}
+        changed = {path for path in paths if value_at(live, path) != value_at(new, path)}
+        taken |= {path for path in changed if value_at(new, path) is not None}
         if _owner(entry) == (manager, UPDATE):
             taken |= paths - changed
         elif paths - changed:
@@ -115,7 +120,7 @@ def _settle(
     """Find the conflicts; an entry that ``yields`` has none, and loses those fields."""
     causes = []
     for entry, paths in theirs:
-        clash = {path for path in paths if any(_overlaps(path, own) and _at(live, own) != mine[own] for own in mine)}
+        clash = {path for path in paths if any(_overlaps(path, own) and value_at(live, own) != mine[own] for own in mine)}
         if yields(entry):
             paths -= clash
             continue
@@ -161,62 +166,12 @@ def _made(manager: str, operation: str, api_version: str, now: str, tree: Obj) -
     }
 
 
-def _fields(obj: Obj) -> dict[Path, Any]:
-    """The leaves of what was applied, without what is the server's."""
-    found: dict[Path, Any] = {}
-    for key, value in obj.items():
-        if key == "metadata":
-            for part in (*_METADATA, *misspelt(value)):
-                if value.get(part):
-                    _leaves(value[part], ("metadata", part), found)
-        elif key not in ("apiVersion", "kind", "status", *_empty(obj)):
-            _leaves(value, (key,), found)
-    return found
-
-
-def _empty(obj: Obj) -> list[str]:
-    """The parts of an object that say nothing, and belong to nobody: kubectl also applies an annotation alone."""
-    return [key for key, value in obj.items() if value == {}]
-
-
-def _leaves(value: Any, path: Path, found: dict[Path, Any]) -> None:
-    if len(path) > FIELD_DEPTH_MAX:
-        raise Rejected(422, "Invalid", f"nested deeper than FIELD_DEPTH_MAX={FIELD_DEPTH_MAX}")
-    if isinstance(value, list) and (keys := _keys(path[-1], value)):
-        for key, item in zip(keys, value, strict=True):
-            _leaves(item, (*path, key), found)
-    elif isinstance(value, dict) and value:
-        for key, sub in value.items():
-            _leaves(sub, (*path, key), found)
-    else:
-        found[path] = value
-
-
-def _keys(field: str, items: list[Any]) -> list[str]:
-    """Those of a list's items; none where it is one field."""
-    keys = [_key(field, item) for item in items]
-    return keys if all(keys) and len(set(keys)) == len(keys) else []
-
-
-def _key(field: str, item: Any) -> str:
-    """By which an item is known, as managedFields has it; empty for one without."""
-    name = next((name for name in MERGE_KEYS.get(field, ()) if name in item), "") if isinstance(item, dict) else ""
-    if not name:
-        return ""
-    protocol = {"protocol": item.get("protocol", "TCP")} if field == "ports" else {}
-    return _ITEM + msgspec.json.encode({name: item[name], **protocol}).decode()
-
-
-def _item(items: Any, field: str, key: str) -> Obj | None:
-    return next((item for item in items if _key(field, item) == key), None) if isinstance(items, list) else None
-
-
 def _tree(paths: Iterable[Path]) -> Obj:
     root: Obj = {}
     for path in paths:
         node = root
         for part in path:
-            node = node.setdefault(part if part.startswith(_ITEM) else f"f:{part}", {})
+            node = node.setdefault(part if part.startswith(ITEM) else f"f:{part}", {})
     return root
 
 
@@ -228,65 +183,13 @@ def _paths(tree: Any, path: Path = ()) -> Iterable[Path]:
         yield from _paths(sub, (*path, key.removeprefix("f:")))
 
 
-def _at(obj: Any, path: Path) -> Any:
-    for before, part in zip(("", *path), path, strict=False):
-        obj = _item(obj, before, part) if part.startswith(_ITEM) else obj.get(part) if isinstance(obj, dict) else None
-    return obj
-
-
-def _set(obj: Any, path: Path, value: Any) -> None:
-    """Make what is missing on the way, in place of what has another form."""
-    for before, part, after in zip(("", *path), path, (*path[1:], ""), strict=False):
-        if part.startswith(_ITEM):
-            item = _item(obj, before, part)
-            if item is None:
-                item = msgspec.json.decode(part.removeprefix(_ITEM))
-                obj.append(item)
-            obj = item
-        elif not after:
-            obj[part] = value
-        else:
-            form = list if after.startswith(_ITEM) else dict
-            if not isinstance(obj.get(part), form):
-                obj[part] = form()
-            obj = obj[part]
-
-
-def _remove(obj: Any, path: Path) -> None:
-    """Remove a field, and the maps and lists that it leaves empty."""
-    if not path or obj is None:
-        return
-    part, rest = path[0], path[1:]
-    if not isinstance(obj, dict) or part not in obj:
-        return
-    if not rest:
-        del obj[part]
-        return
-    inner = obj[part]
-    if rest[0].startswith(_ITEM):
-        item, named = _item(inner, part, rest[0]), _named(rest[0])
-        if item is not None and not {*rest[1:2]} & named:
-            _remove(item, rest[1:])
-        if item is not None and not item.keys() - named:
-            inner[:] = [one for one in inner if one is not item]
-    else:
-        _remove(inner, rest)
-    if inner in ({}, []):
-        del obj[part]
-
-
-def _named(key: str) -> set[str]:
-    """The fields by which an item is known. It has them until it has no others."""
-    return set(msgspec.json.decode(key.removeprefix(_ITEM)))
-
-
 def _order(obj: Obj, mine: Iterable[Path]) -> None:
     """Items of lists that were applied are in their author's order, and those of others behind them."""
     wanted: dict[Path, dict[str, int]] = {}
     for path in mine:
         for index, part in enumerate(path):
-            if part.startswith(_ITEM):
+            if part.startswith(ITEM):
                 keys = wanted.setdefault(path[:index], {})
                 keys.setdefault(part, len(keys))
     for path, keys in wanted.items():
-        _at(obj, path).sort(key=lambda item: keys.get(_key(path[-1], item), len(keys)))
+        value_at(obj, path).sort(key=lambda item: keys.get(item_key(path[-1], item), len(keys)))

@@ -96,9 +96,13 @@ class ApiClient:
         """Replace; fails with Conflict when the object's resourceVersion is not the current one."""
         return await self.send(requests.update(resource, obj, subresource=subresource, dry_run=dry_run, written_as=written_as))
 
-    async def apply(self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False) -> Obj:
+    async def apply(
+        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
         """Server-side apply."""
-        return await self.send(requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run))
+        return await self.send(
+            requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run, written_as=written_as)
+        )
 
     async def patch(
         self, resource: Resource, name: str, change: Any, namespace: str = "", *, form: str = MERGE, subresource: str = ""

@@ -31,7 +31,7 @@ def with_counts(
         if given is None or (given and count):
             # The API keeps the number of the moment of the write, if it knows of an autoscaler by then.
             sent = _with_replicas(one.obj, None if scaling(present, there) else count)
-            counted[identity] = one._replace(obj=sent, shown=_with_replicas(one.shown, count))
+            counted[identity] = one._replace(obj=sent)
     return counted
 
 

@@ -6,6 +6,7 @@ from typing import Protocol, TypeVar
 
 from veil.client.kinds import GROUP, NAMESPACES, RESOURCES, Resource
 from veil.errors import NotFound, VeilError
+from veil.gitops.owned_fields import SYNC
 from veil.gitops.owner import Identity
 from veil.manifest.schemas import ANCHORED_KINDS, identity_of
 from veil.types import Obj
@@ -27,6 +28,10 @@ class SyncApi(Protocol):
 
     async def update(
         self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = ""
+    ) -> Obj: ...
+
+    async def apply(
+        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
     ) -> Obj: ...
 
     async def patch(self, resource: Resource, name: str, change: Obj, namespace: str = "", *, subresource: str = "") -> Obj: ...
@@ -82,19 +87,15 @@ class Cluster:
             return []
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in items]
 
-    async def try_out(self, obj: Obj, *, exists: bool, written_as: str) -> Obj:
-        """Returns the object as the API would show it; nothing is written. Raises what the API refuses it with."""
-        return await self._send(obj, exists=exists, dry_run=True, written_as=written_as)
+    async def apply(self, obj: Obj, *, written_as: str, dry_run: bool = False) -> Obj:
+        """Gives the object the fields of ``obj``, whoever has set them, and returns it. Raises what the API refuses it with."""
+        return await self._api.apply(
+            resource_of(obj["kind"]), obj, manager=SYNC, force=True, dry_run=dry_run, written_as=written_as
+        )
 
-    async def write(self, obj: Obj, *, exists: bool, written_as: str) -> Obj:
-        """Creates the object, or puts it in the place of the one that is there."""
-        return await self._send(obj, exists=exists, dry_run=False, written_as=written_as)
-
-    async def _send(self, obj: Obj, *, exists: bool, dry_run: bool, written_as: str) -> Obj:
-        resource = resource_of(obj["kind"])
-        if exists:
-            return await self._api.update(resource, obj, dry_run=dry_run, written_as=written_as)
-        return await self._api.create(resource, obj, obj["metadata"].get("namespace", ""), dry_run=dry_run)
+    async def replace(self, obj: Obj) -> Obj:
+        """Writes back an object that was read."""
+        return await self._api.update(resource_of(obj["kind"]), obj)
 
     async def remove(self, identity: Identity, uid: str) -> bool:
         """Deletes the object, and returns whether the API says that it is gone.

@@ -1,4 +1,4 @@
-"""Reads what a commit describes, as the API would show it: each object is tried out, and one that is wrong stops all.
+"""Reads what a commit describes. One object that is wrong stops all.
 
 What was read is kept for each source, since most intervals find the same commit.
 """
@@ -7,21 +7,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
-from veil.client.kinds import GITSOURCES
-from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
-from veil.gitops import nested
-from veil.gitops.cluster import Cluster, together
+from veil.errors import FieldError, ManifestInvalid
+from veil.gitops.cluster import Cluster
 from veil.gitops.editors import sent_by, syncs_as_editor
 from veil.gitops.owner import Identity
-from veil.gitops.plan import DescribedObject, whole
-from veil.gitops.retention import is_left_alone
+from veil.gitops.plan import DescribedObject
 from veil.gitops.status import digest_of, inventory_of, named
 from veil.manifest.fates.verdicts import Judged, rulings
 from veil.manifest.git_sources import masked
-from veil.manifest.kubernetes.init_resources import in_template
-from veil.manifest.kubernetes.wishes import as_granted
-from veil.manifest.schemas import DEFAULT_REPLICAS, identity_of, is_namespaced
-from veil.manifest.values.container_resources import with_resources, written_in
+from veil.manifest.schemas import identity_of, is_namespaced
 from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"
@@ -116,7 +110,7 @@ class CommitReader(Generic[R]):
         self._broken.pop(uid, None)
 
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
-        """Returns what the commit describes, each object tried out. One that is wrong stops all. Raises ManifestInvalid."""
+        """Returns what the commit describes. Raises ManifestInvalid."""
         uid, reading = source["metadata"]["uid"], _kept_as(source)
         known = self._commits.get(uid)
         if known is not None and (known.commit, known.reading) == (resolved.commit, reading):
@@ -130,31 +124,12 @@ class CommitReader(Generic[R]):
         except ManifestInvalid as error:
             self._broken[uid] = resolved.commit, reading, error
             raise
-        namespace = source["metadata"]["namespace"]
-        found = _by_identity(contents.objects, namespace)
-        live = await self._cluster.read({namespace} if found else set())
-        before = {key: old for key, old in known.objects.items() if not old.is_left_out} if known is not None else {}
-
-        async def try_out(identity: Identity) -> DescribedObject:
-            obj, written_as = sent_by(source, found[identity][0]), found[identity][1].written_as
-            if identity in left_out:
-                return DescribedObject(obj, obj, written_as=written_as, is_left_out=True)
-            if identity in before and (before[identity].obj, before[identity].written_as) == (obj, written_as):
-                return before[identity]
-            trial = whole(obj, uid, identity, None)
-            try:
-                answer = await self._cluster.try_out(trial, exists=identity in live, written_as=written_as)
-            except VeilError as error:
-                if error.retryable or not is_left_alone(obj, live.get(identity)):
-                    raise
-                return DescribedObject(obj, obj, written_as=written_as)  # such as a claim that a person has enlarged
-            return with_defaults(obj, answer, written_as)
-
-        objects, failed = await together(try_out, found)
-        if passing := [refusal for refusal in failed.values() if refusal.retryable]:
-            raise passing[0]
-        if failed:
-            raise _invalid([(found[identity][1], error) for identity, error in failed.items()])
+        objects = {}
+        for identity, (obj, given) in _by_identity(contents.objects, source["metadata"]["namespace"]).items():
+            sent = sent_by(source, obj)
+            objects[identity] = DescribedObject(
+                sent, sent, _digest(sent), given.written_as, identity in left_out, given.file, given.line
+            )
         known = ReadCommit(
             commit=resolved.commit,
             reading=reading,
@@ -252,27 +227,6 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
     return {**obj, "metadata": metadata}
 
 
-def with_defaults(obj: Obj, answer: Obj, written_as: str) -> DescribedObject:
-    """Returns ``obj`` with the defaults that it has in the API's answer; a node's notes in metadata are not the commit's."""
-    obj = as_granted(obj, answer)
-    labels = answer["metadata"].get("labels") or {}
-    spec = answer.get("spec") or {}
-    if obj["kind"] == GITSOURCES.kind:
-        spec = nested.described(obj["spec"], spec)
-    if obj["kind"] == "Workload" and "replicas" not in obj["spec"] and "replicas" in spec:
-        spec = {**spec, "replicas": DEFAULT_REPLICAS}  # the answer may have an autoscaler's number, which will change
-    shown = {**obj, "metadata": {**obj["metadata"], "labels": labels}, "spec": spec}
-    if obj["kind"] == "Workload" and "template" in spec:  # the answer may have the stored resources, which can change
-        template = with_resources(spec["template"], written_in(obj["spec"]["template"]))
-        shown = in_template({**shown, "spec": {**spec, "template": template}})
-    return DescribedObject(obj, shown, digest_of(masked(obj)), written_as)
-
-
-def _invalid(refused: Sequence[tuple[Described, VeilError]]) -> ManifestInvalid:
-    """Returns what the API refuses, with the file and line of the object."""
-    errors = []
-    for one, error in sorted(refused, key=lambda pair: (pair[0].file, pair[0].line)):
-        said = f"{error.message}: {error.hint}" if isinstance(error, AlreadyExists) and error.hint else error.message
-        causes = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", said)]
-        errors += [FieldError(item.path, item.message, one.file, one.line) for item in causes]
-    return ManifestInvalid(errors, hint=NOTHING_APPLIED)
+def _digest(obj: Obj) -> str:
+    """The status shows this digest, and readers could test guesses against it. So it covers no secret."""
+    return digest_of(obj["metadata"] if obj["kind"] == "Secret" else masked(obj))

@@ -7,31 +7,20 @@ all, or most of several, or a workload with its claims, does nothing until a per
 """
 
 from collections.abc import Mapping
-from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from veil.gitops import nested
-from veil.gitops.annotations import merged
-from veil.gitops.owner import OWNER, Identity, is_owned, mark, owner_of
+from veil.gitops.owned_fields import FROM_GIT
+from veil.gitops.owner import Identity, is_owned, owner_of
 from veil.gitops.retention import is_left_alone, why_confirmed, why_kept
-from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.withheld import spec_without, withheld_from
-from veil.rollout.names import SUPPLIED
-from veil.types import Obj, metadata_of
+from veil.types import Obj
 
 SEVERAL = 4
 """From so many objects on, removing most of them needs a confirmation."""
 
 REMOVED_SHARE_MAX = 0.5
 """What share of several objects a commit may remove without a confirmation."""
-
-KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPLIED)
-"""Holds annotations of a template that a restart sets, or a home node.
-
-A sync leaves them, or it would restart everything once more.
-"""
-
 
 ABOUT_TO_BE_MADE = ""
 """This stands in place of a uid that is not known yet."""
@@ -54,13 +43,15 @@ class DescribedObject(NamedTuple):
     obj: Obj
     """This is the object as the commit has it."""
     shown: Obj
-    """This is the object as the API would show it: with defaults, and without what no reader may see."""
+    """This is the stored object as the API would show it once ``obj`` is applied: see :mod:`veil.gitops.trials`."""
     digest: str = ""
-    """This is the digest of ``obj``. It is empty while the API has not accepted the object."""
+    """This is the digest of ``obj``."""
     written_as: str = ""
     """This is the kind that the commit has, if that shares its names with others."""
     is_left_out: bool = False
     """True if a mark keeps the object from being written. What is there of it stays."""
+    file: str = ""
+    line: int = 0
 
 
 class Left(NamedTuple):
@@ -92,10 +83,12 @@ class Facts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SyncPlan:
-    """Says what a sync does, in the order of the commit. Objects are whole, as they are to be sent."""
+    """Says what a sync does, in the order of the commit."""
 
     create: tuple[Obj, ...] = ()
     change: tuple[Obj, ...] = ()
+    annotate: tuple[Obj, ...] = ()
+    """Holds stored objects with new annotations. This node cannot read all of them, so an apply would replace containers."""
     drifted: tuple[Identity, ...] = ()
     """Names the objects of ``create`` and ``change`` that are not as they were applied."""
     unchanged: Mapping[Identity, str] = field(default_factory=dict)
@@ -120,31 +113,6 @@ class SyncPlan:
     """True if a person has to agree before anything is done: the removals are many, or some are ``guarded``."""
 
 
-def whole(obj: Obj, source_uid: str, identity: Identity, live: Obj | None) -> Obj:
-    """Returns the object to send: what the commit says, the source's mark, and of ``live`` only what is not Git's to say."""
-    metadata = metadata_of(obj)
-    labels = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
-    annotations = merged(_annotations(obj), _annotations(live) if live else {})
-    sent: Obj = {**obj, "metadata": {**metadata, "labels": labels, "annotations": annotations}}
-    sent.pop("status", None)
-    if not annotations:
-        del sent["metadata"]["annotations"]
-    if live is None:
-        return sent
-    kept = ("finalizers", "ownerReferences", "managedFields")
-    sent["metadata"] |= {key: live["metadata"][key] for key in kept if key in live["metadata"]}
-    if obj["kind"] == "GitSource":
-        sent["spec"] = nested.completed(sent["spec"], live.get("spec") or {})
-    given, there = sent.get("spec") or {}, live.get("spec") or {}
-    if given.get("everyNode") and there.get("everyNode"):
-        sent["spec"] = {**given, "replicas": there["replicas"]}  # a home node counts them
-    if notes := {key: value for key, value in _template_notes(live).items() if key in KEPT_NOTES}:
-        sent["spec"] = deepcopy(sent["spec"])
-        template = sent["spec"].setdefault("template", {}).setdefault("metadata", {})
-        template["annotations"] = {**notes, **(template.get("annotations") or {})}
-    return sent
-
-
 def contested(facts: Facts) -> frozenset[str]:
     """Returns the uids of the neighbours whose newest commit decides something here: to read a commit costs a fetch."""
     owners = (_other_owner(facts, identity) for identity in facts.wanted)
@@ -153,7 +121,7 @@ def contested(facts: Facts) -> frozenset[str]:
 
 def plan(facts: Facts) -> SyncPlan:
     """Compares the commit with the cluster. ``facts.neighbours`` know what those of :func:`contested` describe."""
-    create, change, drifted, left, claimed = [], [], [], [], {}
+    create, change, annotate, drifted, left, claimed = [], [], [], [], [], {}
     left_alone = _left_alone(facts)
     unchanged = {identity: uid for identity, uid in _applied(facts).items() if identity in left_alone}
     for identity, wanted in facts.wanted.items():
@@ -165,19 +133,23 @@ def plan(facts: Facts) -> SyncPlan:
             left.append(Left(identity, facts.neighbours[owner].name))
             continue
         if live is None:
-            create.append(whole(wanted.obj, facts.uid, identity, live))
+            create.append(wanted.obj)
             drifted.append(identity)
             if facts.inventory.get(identity) != ABOUT_TO_BE_MADE:
                 claimed[identity] = ABOUT_TO_BE_MADE
             continue
-        shown = with_stored_resources(whole(wanted.shown, facts.uid, identity, live), live)
+        shown = wanted.shown
         noted, notes = _annotations(live), _annotations(shown)
         if _differs(shown, live, is_new=_is_new(facts, identity)):
-            change.append(whole(wanted.obj, facts.uid, identity, live))
+            change.append(wanted.obj)
             drifted.append(identity)
-        elif noted != notes:
-            change.append({**shown, "spec": live.get("spec") or {}})  # with what this node cannot read left out, as it is
-            if not noted.items() <= notes.items():  # a node that takes over may lack the annotations of the one before
+        elif noted != notes and not (withheld_from(live) and {**noted, FROM_GIT: ""} == {**notes, FROM_GIT: ""}):
+            if withheld_from(live):
+                annotate.append({**live, "metadata": {**live["metadata"], "annotations": notes}})
+            else:
+                change.append(wanted.obj)
+            # A node that takes over may lack the annotations of the one before.
+            if any(notes.get(name) != text for name, text in noted.items() if name != FROM_GIT):
                 drifted.append(identity)
         else:
             unchanged[identity] = _uid(live)
@@ -199,6 +171,7 @@ def plan(facts: Facts) -> SyncPlan:
     return SyncPlan(
         create=tuple(create),
         change=tuple(change),
+        annotate=tuple(annotate),
         drifted=tuple(drifted),
         unchanged=unchanged,
         claimed=claimed,
@@ -244,11 +217,6 @@ def _decided(obj: Obj, unread: frozenset[str]) -> tuple[object, object]:
 
 def _annotations(obj: Obj) -> Mapping[str, str]:
     return obj["metadata"].get("annotations") or {}
-
-
-def _template_notes(obj: Obj) -> Mapping[str, str]:
-    template = (obj.get("spec") or {}).get("template") or {}
-    return (template.get("metadata") or {}).get("annotations") or {}
 
 
 def _other_owner(facts: Facts, identity: Identity) -> str:

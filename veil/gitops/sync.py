@@ -21,12 +21,12 @@ from veil.errors import (
 )
 from veil.gitops.autoscaled import overruled, with_counts
 from veil.gitops.cluster import Cluster, SyncApi, together
-from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as, with_defaults
-from veil.gitops.editors import sent_by
+from veil.gitops.commit_reader import CommitReader, Git, R, is_new_commit, read_as
 from veil.gitops.owner import Identity
-from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
+from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
+from veil.gitops.trials import Trials
 from veil.manifest.schemas import APPLIED_TOGETHER, identity_of
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj, metadata_of
@@ -62,10 +62,12 @@ class Syncer(Generic[R]):
         self._git = git
         self._reader = CommitReader(git, cluster)
         self._now = now
+        self._trials: dict[str, Trials] = {}
 
     def forget(self, uid: str) -> None:
         """Drops what was read for a source that is gone."""
         self._reader.forget(uid)
+        self._trials.pop(uid, None)
 
     async def sync(self, source: Obj) -> SyncOutcome:
         """Brings the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
@@ -82,14 +84,11 @@ class Syncer(Generic[R]):
         _require_valid(source)
         resolved = await self._git.resolve(source)
         described = await self._reader.read(source, resolved)
-        step = await self._plan(source, described.objects, resolved, is_new=is_new_commit(source, resolved.commit))
-        written = step.drifted
-        live, _ = await self._live(source, (*written, *step.remove))
-        uid, wanted = source["metadata"]["uid"], with_counts(described.objects, live, inventory_of(source))
+        facts, step = await self._plan(source, described.objects, resolved, is_new=is_new_commit(source, resolved.commit))
         changes: dict[Identity, tuple[Obj | None, Obj | None]] = {
-            one: (live.get(one), whole(wanted[one].shown, uid, one, live.get(one))) for one in written
+            identity: (facts.live.get(identity), facts.wanted[identity].shown) for identity in step.drifted
         }
-        changes |= {one: (live.get(one), None) for one in step.remove}
+        changes |= {identity: (facts.live[identity], None) for identity in step.remove}
         return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
 
     async def remove_all(self, source: Obj) -> None:
@@ -97,7 +96,7 @@ class Syncer(Generic[R]):
 
         Raises RemovalFailed, RemovalWaits.
         """
-        step = await self._plan(source, {})
+        _, step = await self._plan(source, {})
         remove, waiting = (
             {one: uid for one, uid in part.items() if one not in step.guarded} for part in (step.remove, step.waiting)
         )
@@ -111,7 +110,7 @@ class Syncer(Generic[R]):
             await report.attempted(commit)
         is_new = is_new_commit(source, commit)
         described = await self._reader.read(source, resolved)
-        step = await self._plan(source, described.objects, resolved, is_new=is_new)
+        facts, step = await self._plan(source, described.objects, resolved, is_new=is_new)
         if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
             reasons = "".join(f"; {named(identity)}: {why}" for identity, why in step.guarded.items())
             raise PruneNeedsConfirmation(
@@ -123,7 +122,7 @@ class Syncer(Generic[R]):
             await report.drifted(commit, step.drifted)
             return
         await report.claims(commit, step.claimed)
-        inventory = await self._apply(source, described, step)
+        inventory = await self._apply(facts, step)
         await self._remove(step)
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
         digests = {identity: wanted.digest for identity, wanted in described.objects.items()}
@@ -153,7 +152,7 @@ class Syncer(Generic[R]):
 
     async def _plan(
         self, source: Obj, wanted: Mapping[Identity, DescribedObject], resolved: R | None = None, *, is_new: bool = True
-    ) -> SyncPlan:
+    ) -> tuple[Facts, SyncPlan]:
         """Sources that this node cannot read yet count as others that cannot be read."""
         metadata, inventory = metadata_of(source), inventory_of(source)
         live, readable = await self._live(source, (*wanted, *inventory))
@@ -163,9 +162,10 @@ class Syncer(Generic[R]):
             for obj in there
             if obj["metadata"]["uid"] != metadata["uid"] and not obj["metadata"].get("deletionTimestamp")
         }
+        trials = self._trials.setdefault(metadata["uid"], Trials(self._cluster, metadata["uid"]))
         facts = Facts(
             uid=metadata["uid"],
-            wanted=with_counts(wanted, live, inventory),
+            wanted=await trials.tried(with_counts(wanted, live, inventory), live, is_new=is_new),
             live=live,
             inventory=inventory,
             digests=digests_of(source),
@@ -175,7 +175,7 @@ class Syncer(Generic[R]):
         asked = contested(facts)
         concerned = [obj for obj in readable if obj["metadata"]["uid"] in asked]
         read = await asyncio.gather(*(self._neighbour(other, source, resolved) for other in concerned))
-        return plan(replace(facts, neighbours={**facts.neighbours, **dict(read)}))
+        return facts, plan(replace(facts, neighbours={**facts.neighbours, **dict(read)}))
 
     async def _live(self, source: Obj, identities: Iterable[Identity]) -> tuple[dict[Identity, Obj], list[Obj]]:
         """Returns what there is in the namespaces of the source and of ``identities``; the GitSources that can be read.
@@ -204,17 +204,17 @@ class Syncer(Generic[R]):
 
     # writing
 
-    async def _apply(self, source: Obj, described: ReadCommit, step: SyncPlan) -> dict[Identity, str]:
+    async def _apply(self, facts: Facts, step: SyncPlan) -> dict[Identity, str]:
         """Sends what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
-        changed = {identity_of(obj): (obj, False) for obj in step.create} | {identity_of(obj): (obj, True) for obj in step.change}
+        annotated = {identity_of(obj): obj for obj in step.annotate}
+        changed = [*map(identity_of, (*step.create, *step.change)), *annotated]
         written: dict[Identity, Obj] = {}
         failed: dict[Identity, VeilError] = {}
 
         async def write(identity: Identity) -> Obj:
-            obj, exists = changed[identity]
-            return await self._cluster.write(
-                sent_by(source, obj), exists=exists, written_as=described.objects[identity].written_as
-            )
+            if identity in annotated:
+                return await self._cluster.replace(annotated[identity])
+            return await self._trials[facts.uid].write(identity, facts.wanted[identity])
 
         for kinds in APPLIED_TOGETHER:
             turn = [identity for identity in changed if identity[0] in kinds]
@@ -222,10 +222,6 @@ class Syncer(Generic[R]):
             written |= done
             failed |= refused
         inventory = {**step.unchanged, **{identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()}}
-        untried = {identity for identity in written if not described.objects[identity].digest}
-        for identity in untried | (written.keys() & {identity_of(obj) for obj in step.create}):
-            one = described.objects[identity]
-            described.objects[identity] = with_defaults(one.obj, written[identity], one.written_as)
         if failed:
             raise ApplyFailed(
                 f"{len(failed)} of {len(changed)} changed objects could not be applied: {_reasons(failed)}", hint=_hint(failed)

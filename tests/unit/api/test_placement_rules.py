@@ -28,7 +28,6 @@ from veil.api.targets import Options, RequestTarget, parse_target
 from veil.api.verbs import Verbs, Written
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes.wishes import as_granted
 from veil.manifest.validation.validate import read
 from veil.types import Obj, SystemClock, SystemRandom
 from veil.wire import compatibility
@@ -152,5 +151,5 @@ async def test_what_has_no_effect_gets_a_warning_although_nothing_is_written() -
 async def test_what_git_describes_is_what_the_cluster_has_granted(least: Release) -> None:
     (obj,) = read(json.dumps(manifest(spread(REGION), notes=TOGETHER)))
     async with allowing(least) as api:
-        live = (await api.apply(obj)).object
-        assert as_granted(obj, live)["metadata"]["annotations"].items() <= live["metadata"]["annotations"].items()
+        first, second = [(await api.apply(obj)).object for _ in range(2)]
+        assert (first["spec"], first["metadata"]["annotations"]) == (second["spec"], second["metadata"]["annotations"])

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from copy import deepcopy
 from typing import Any, NamedTuple
 
+from veil.api import field_managers
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
 from veil.manifest.git_sources import masked, unmasked
@@ -26,7 +27,7 @@ def workload(name: str, image: str = "busybox:1", **metadata: Any) -> Obj:
         "apiVersion": API_VERSION,
         "kind": "Workload",
         "metadata": {"name": name, **metadata},
-        "spec": {"template": {"containers": [container]}},
+        "spec": {"replicas": 1, "template": {"containers": [container]}},
     }
 
 
@@ -122,6 +123,16 @@ class MemoryApi:
         if live is None:
             raise NotFound("gone")
         return await self._take(resource, obj, live, dry_run)
+
+    async def apply(
+        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
+        namespace = obj["metadata"].get("namespace", "")
+        live = self.objects.get((resource.kind, namespace, obj["metadata"]["name"]))
+        new = field_managers.apply(live, obj, manager=manager, force=force, now="")
+        return await (
+            self.update(resource, new, dry_run=dry_run) if live else self.create(resource, new, namespace, dry_run=dry_run)
+        )
 
     async def _take(self, resource: Resource, obj: Obj, live: Obj | None, dry_run: bool) -> Obj:
         obj = unmasked(obj, live) | ({"status": live["status"]} if live and "status" in live else {})

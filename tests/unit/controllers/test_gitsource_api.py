@@ -15,6 +15,7 @@ from veil.client.kinds import CLAIMS, GITSOURCES, NAMESPACES, STATEFULSETS, WORK
 from veil.client.requests import MERGE
 from veil.gitops.cluster import Cluster
 from veil.gitops.editors import AS_EDITOR, is_marked
+from veil.gitops.owned_fields import FROM_GIT, KEPT_NOTES
 from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
 from veil.manifest.validation.pod_security import ENFORCE
@@ -107,7 +108,7 @@ async def test_annotations_go_with_their_lines(site: Site) -> None:
     await site.sync(annotated(b="2"))
     assert (await site.live())["metadata"]["annotations"].keys() == {"b", "theirs", "veil.dev/annotations-from-git"}
     await site.sync(a_workload())
-    assert (await site.live())["metadata"]["annotations"] == {"theirs": "3"}
+    assert (await site.live())["metadata"]["annotations"].keys() == {"theirs", FROM_GIT}
     workloads = [obj for obj in site.node.writer.applied[written:] if obj["kind"] == "Workload"]
     assert workloads == [], "annotations are the node's own"
 
@@ -144,7 +145,7 @@ async def test_a_sync_leaves_the_number_to_an_autoscaler(site: Site) -> None:
     assert await synced(a_workload(replicas=0), AUTOSCALER) == 0
     assert await synced(a_workload(), AUTOSCALER) == 2
     assert await synced(uncounted, AUTOSCALER, scaled_to=5) == 5
-    assert await synced(uncounted) == 1
+    assert await synced(uncounted) == 5
     generation = (await site.live())["metadata"]["generation"]
     await site.syncer.sync(await site.controllers.get(GITSOURCES, "shop", "default"))
     assert (await site.live())["metadata"]["generation"] == generation
@@ -244,3 +245,45 @@ async def test_a_source_has_the_pod_security_of_the_user_who_chose_its_repositor
     await site.people.patch(NAMESPACES, "default", {"metadata": {"labels": {ENFORCE: None}}})
     await site.people.delete(WORKLOADS, "eve", "default")
     assert "violates PodSecurity" in (await site.ready())["message"], "a commit that was read before is judged again"
+
+
+def with_variables(*names: str, container: str = "main", **spec: Any) -> Obj:
+    obj = a_workload(**spec)
+    del obj["spec"]["replicas"]
+    obj["spec"]["template"]["metadata"] = {"annotations": {}}
+    obj["spec"]["template"]["containers"][0] |= {"name": container, "env": [{"name": name, "value": "1"} for name in names]}
+    return obj
+
+
+@pytest.mark.parametrize("has_list", [True, False], ids=["after a change of node", "written by 0.8.0"])
+async def test_a_sync_owns_what_git_says(site: Site, has_list: bool) -> None:
+    await site.sync(with_variables("A", "B"))
+    stored = deepcopy(site.node.store.get("Workload", "default", "hello"))
+    del stored["metadata"]["managedFields"]
+    if not has_list:
+        del stored["metadata"]["annotations"][FROM_GIT]
+    stored["spec"]["replicas"] = 4
+    stored["spec"]["template"]["metadata"] = restarted = {"annotations": dict.fromkeys(KEPT_NOTES, "1")}
+    stored["spec"]["template"]["containers"][0]["env"].append({"name": "THEIRS", "value": "1"})
+    site.node.store.put(stored)
+    await site.sync(with_variables("B"))
+    spec = (await site.live())["spec"]
+    assert [entry["name"] for entry in spec["template"]["containers"][0]["env"]] == ["B"] + ["THEIRS"] * has_list
+    assert (spec["replicas"], spec["template"]["metadata"]) == (4, restarted)
+    await site.sync(with_variables("B", container="renamed"))
+    assert [container["name"] for container in (await site.live())["spec"]["template"]["containers"]] == ["renamed"]
+    assert "DriftCorrected" not in {event["reason"] for event in site.node.store.list("Event")}
+
+
+async def test_the_number_of_nodes_that_run_a_workload_is_no_drift(site: Site) -> None:
+    await site.sync(a_workload(everyNode=True, replicas=1))
+    stored = site.node.store.get("Workload", "default", "hello")
+    site.node.store.put({**stored, "spec": {**stored["spec"], "replicas": 3}})
+    assert not (await site.syncer.preview(await site.controllers.get(GITSOURCES, "shop", "default"))).changes
+
+
+async def test_veil_apply_overrules_a_sync_until_the_next_one(site: Site) -> None:
+    await site.sync(a_workload())
+    assert (await site.people.apply(WORKLOADS, a_workload(replicas=3), manager="veil"))["spec"]["replicas"] == 3
+    await site.ready()
+    assert (await site.live())["spec"]["replicas"] == 2

@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from veil.gitops.annotations import FROM_GIT
+from veil.api.field_managers import apply
+from veil.gitops.owned_fields import SYNC, as_applied
 from veil.gitops.owner import OWNER, Identity, is_owned, mark
-from veil.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan, whole
-from veil.rollout.names import SUPPLIED
+from veil.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan
 from veil.types import Obj
 
 ME, OTHER = "uid-me", "uid-other"
@@ -27,7 +27,8 @@ def obj(name: str, image: str = "busybox:1", **metadata: Any) -> Obj:
 
 def live(name: str, owner: str = ME, image: str = "busybox:1", **labels: str) -> Obj:
     marks = {OWNER: mark(owner, named(name))} if owner else {}
-    return obj(name, image, uid=f"uid-{name}", resourceVersion="7", labels=labels | marks)
+    notes = as_applied(obj(name), owner, named(name))["metadata"]["annotations"]
+    return obj(name, image, uid=f"uid-{name}", resourceVersion="7", labels=labels | marks, annotations=notes)
 
 
 def facts(wanted: Iterable[Obj], there: Iterable[Obj], inventory: dict[Identity, str] | None = None, **more: Any) -> Facts:
@@ -35,7 +36,11 @@ def facts(wanted: Iterable[Obj], there: Iterable[Obj], inventory: dict[Identity,
     live = {named(one["metadata"]["name"]): one for one in there}
     if inventory is None:
         inventory = {identity: one["metadata"]["uid"] for identity, one in live.items() if is_owned(one, ME, identity)}
-    wanted_by_identity = {named(one["metadata"]["name"]): DescribedObject(one, one) for one in wanted}
+    wanted_by_identity = {}
+    for given in wanted:
+        identity = named(given["metadata"]["name"])
+        shown = apply(live.get(identity), as_applied(given, ME, identity), manager=SYNC, force=True, now="")
+        wanted_by_identity[identity] = DescribedObject(given, shown)
     return Facts(uid=ME, wanted=wanted_by_identity, live=live, inventory=inventory, **more)
 
 
@@ -46,77 +51,7 @@ def names(objects: Iterable[Obj]) -> list[str]:
 def test_makes_changes_and_leaves() -> None:
     step = plan(facts([obj("new"), obj("old", "busybox:2"), obj("same")], [live("old"), live("same")]))
     assert (names(step.create), names(step.change), step.unchanged) == (["new"], ["old"], {named("same"): "uid-same"})
-    assert all(is_owned(one, ME, named(one["metadata"]["name"])) for one in (*step.create, *step.change))
     assert (step.remove, step.needs_word) == ({}, False)
-
-
-def test_a_field_that_is_not_in_git_goes() -> None:
-    there = live("web", old="1")
-    there["spec"]["template"]["containers"][0]["env"] = [{"name": "OLD", "value": "1"}]
-    (sent,) = plan(facts([obj("web")], [there])).change
-    assert "env" not in sent["spec"]["template"]["containers"][0]
-    assert set(sent["metadata"]["labels"]) == {OWNER}
-
-
-def test_a_restart_is_no_drift_and_is_kept_by_the_next_change() -> None:
-    there = live("web")
-    there["spec"]["template"]["metadata"] = {"annotations": {"veil.dev/restartedAt": "now"}}
-    assert plan(facts([obj("web")], [there])).unchanged
-    (sent,) = plan(facts([obj("web", "busybox:2")], [there])).change
-    assert sent["spec"]["template"]["metadata"]["annotations"] == {"veil.dev/restartedAt": "now"}
-
-
-def test_what_veil_gave_a_template_later_is_no_drift_and_is_kept_by_the_next_change() -> None:
-    """Without the note the template would be another one, and each container replaced."""
-    there = live("web")
-    there["spec"]["template"]["metadata"] = {"annotations": {SUPPLIED: "3"}}
-    assert plan(facts([obj("web")], [there])).unchanged
-    (sent,) = plan(facts([obj("web", "busybox:2")], [there])).change
-    assert sent["spec"]["template"]["metadata"]["annotations"] == {SUPPLIED: "3"}
-
-
-def test_the_number_of_nodes_that_run_a_workload_is_no_drift() -> None:
-    """A home node counts them, whatever the repository or a default says."""
-    written, there = obj("web"), live("web")
-    written["spec"] |= {"everyNode": True, "replicas": 1}
-    there["spec"] |= {"everyNode": True, "replicas": 3}
-    assert plan(facts([written], [there])).unchanged
-    del written["spec"]["everyNode"]
-    (sent,) = plan(facts([written], [there])).change
-    assert sent["spec"]["replicas"] == 1
-
-
-def test_a_request_to_a_source_that_git_describes_is_kept() -> None:
-    """Set back, it would be lost before it is handled; a source that describes itself would never get past a confirmation."""
-    written = {**obj("inner"), "kind": "GitSource", "spec": {"url": "https://git.example.org/inner.git"}}
-    identity = ("GitSource", "shop", "inner")
-    asked = {"at": "now", "prune": "a" * 40}
-    there = whole(written, ME, identity, None)
-    there = {**there, "spec": {**written["spec"], "request": asked}}
-    step = plan(Facts(uid=ME, wanted={identity: DescribedObject(written, written)}, live={identity: there}))
-    assert (step.change, list(step.unchanged)) == ((), [identity])
-    changed = {**written, "spec": {"url": "https://git.example.org/other.git"}}
-    (sent,) = plan(Facts(uid=ME, wanted={identity: DescribedObject(changed, changed)}, live={identity: there})).change
-    assert sent["spec"] == {"url": "https://git.example.org/other.git", "request": asked}
-
-
-def test_annotations_of_others_are_no_drift() -> None:
-    there = live("web")
-    there["metadata"]["annotations"] = {"veil.dev/template-generation": "4", "note": "mine", FROM_GIT: "note"}
-    assert plan(facts([obj("web", annotations={"note": "mine"})], [there])).unchanged
-    assert plan(facts([obj("web", annotations={"note": "mine", "veil.dev/template-generation": "3"})], [there])).unchanged
-    (sent,) = plan(facts([obj("web", annotations={"note": "yours"})], [there])).change
-    assert sent["metadata"]["annotations"] == {"veil.dev/template-generation": "4", "note": "yours", FROM_GIT: "note"}
-
-
-def test_an_annotation_that_git_has_dropped_goes_and_those_of_others_stay() -> None:
-    (made,) = plan(facts([obj("web", annotations={"a": "1", "b": "2"})], [])).create
-    there = live("web")
-    there["metadata"]["annotations"] = made["metadata"]["annotations"] | {"theirs": "3"}
-    (sent,) = plan(facts([obj("web", annotations={"b": "2"})], [there])).change
-    assert sent["metadata"]["annotations"] == {"b": "2", "theirs": "3", FROM_GIT: "b"}
-    (sent,) = plan(facts([obj("web")], [there])).change
-    assert sent["metadata"]["annotations"] == {"theirs": "3"}
 
 
 def test_annotations_that_another_node_wrote_are_no_drift() -> None:
@@ -134,7 +69,7 @@ def test_an_annotation_is_written_without_what_the_node_cannot_read() -> None:
     there["metadata"]["annotations"] = {"veil.dev/withheld": "template"}
     del there["spec"]["template"]
     step = plan(facts([obj("web", annotations={"a": "1"})], [there], is_new=False))
-    assert ([one["spec"] for one in step.change], step.drifted) == ([{}], ())
+    assert ([one["spec"] for one in step.annotate], step.change, step.drifted) == ([{}], (), ())
 
 
 def test_takes_over_what_was_applied_by_hand_or_by_a_source_that_is_gone() -> None:
@@ -233,5 +168,5 @@ def test_what_is_handed_over_needs_no_word() -> None:
 def test_the_mark_names_nobody_and_is_bound_to_its_object() -> None:
     one, other = mark(ME, named("a")), mark(ME, named("b"))
     assert one != other
-    assert one == whole(obj("a"), ME, named("a"), None)["metadata"]["labels"][OWNER]
+    assert one == as_applied(obj("a"), ME, named("a"))["metadata"]["labels"][OWNER]
     assert ME not in one

@@ -7,8 +7,7 @@ import pytest
 from tests.unit.manifest.kubernetes.charts import at, manifest, ours, plain
 from veil.api.validation import admissible
 from veil.errors import ManifestInvalid
-from veil.gitops.annotations import FROM_GIT
-from veil.gitops.plan import KEPT_NOTES
+from veil.gitops.owned_fields import FROM_GIT, KEPT_NOTES
 from veil.manifest import own_names
 from veil.manifest.claims import STARTS_EMPTY
 from veil.manifest.kubernetes.cronjobs import workload_for

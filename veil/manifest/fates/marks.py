@@ -71,7 +71,7 @@ _USUAL = "it asks for what Veil does anyway"
 _STAYS = "the object outlasts its manifest"
 _NOT_APPLIED = "the mark says not to apply the object"
 _IN_PLACE = "Veil changes the object in place: delete it to have it created again"
-_REVERTS = "a sync reverts what others change, unless the GitSource has `driftPolicy: Report`"
+_REVERTS = "a sync reverts changes to what Git says, unless the GitSource has `driftPolicy: Report`"
 _NOTE = "it only informs the tool"
 
 FATES = (
@@ -104,12 +104,11 @@ FATES = (
     MarkFate(_OPTIONS, ("Replace=true", "Force=true"), Effect.WARNED, _IN_PLACE),
     MarkFate(_OPTIONS, ("PruneLast=true",), Effect.WARNED, "Veil prunes after it has applied, without waiting for health"),
     MarkFate(_OPTIONS, ("Validate=false", "SkipDryRunOnMissingResource=true"), Effect.WARNED, "Veil checks every object"),
-    MarkFate(_OPTIONS, ("ServerSideApply=true",), Effect.WARNED, _REVERTS),
     MarkFate(
         _OPTIONS,
         (
             *("Prune=true", "Delete=true", "Replace=false", "Force=false", "PruneLast=false", "Validate=true"),
-            *("SkipDryRunOnMissingResource=false", "ServerSideApply=false"),
+            *("SkipDryRunOnMissingResource=false", "ServerSideApply=true", "ServerSideApply=false"),
         ),
         Effect.NONE,
         _USUAL,
@@ -148,8 +147,8 @@ FATES = (
     MarkFate(_under(_FLUX, "reconcile"), ("enabled",), Effect.RESUMED, "in Git, it overrules `disabled` on the stored object"),
     MarkFate(_under(_FLUX, "ssa"), ("IfNotPresent",), Effect.CREATED_ONLY, "an object that exists stays as it is"),
     MarkFate(_under(_FLUX, "ssa"), ("Ignore",), Effect.LEFT_OUT, _NOT_APPLIED),
-    MarkFate(_under(_FLUX, "ssa"), ("Merge",), Effect.WARNED, _REVERTS),
-    MarkFate(_under(_FLUX, "ssa"), ("Override",), Effect.NONE, _USUAL),
+    MarkFate(_under(_FLUX, "ssa"), ("Merge",), Effect.NONE, _USUAL),
+    MarkFate(_under(_FLUX, "ssa"), ("Override",), Effect.WARNED, "fields that Git does not say stay, also those of kubectl"),
     MarkFate(_under(_FLUX, "force"), ("enabled",), Effect.WARNED, _IN_PLACE),
     MarkFate(_under(_FLUX, "substitute"), ("enabled",), Effect.WARNED, "Veil leaves `${NAME}` as it is"),
     MarkFate(_under(_FLUX, "force", "substitute"), ("disabled",), Effect.NONE, _USUAL),

@@ -37,12 +37,6 @@ def without_wishes(obj: Obj) -> tuple[Obj, list[Path]]:
     return obj, []
 
 
-def as_granted(obj: Obj, answer: Obj) -> Obj:
-    """Returns a valid object without its wishes if the API has set these aside in its ``answer``."""
-    rest, paths = without_wishes(obj)
-    return rest if paths and not without_wishes(answer)[1] else obj
-
-
 def with_pod_notes(workload: Obj, revision: Obj) -> Obj:
     """Returns ``workload`` with what an earlier ``revision`` noted of its pods: its placement may come from wishes."""
     for owner, _ in _KINDS:

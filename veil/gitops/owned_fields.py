@@ -1,0 +1,95 @@
+"""Keeps on each object which of its fields Git has said, so that a sync removes those that Git drops, and no others. Pure.
+
+A sync writes by server-side apply. Field managers are each node's own, and another home node may act next. So the list travels
+in an annotation, which home nodes share, and the API reads it there.
+"""
+
+import base64
+import hashlib
+from copy import deepcopy
+
+from veil.gitops.editors import with_mark
+from veil.gitops.field_paths import ITEM, Path, fields_of, remove_field, value_at
+from veil.gitops.nested import PERSONAL
+from veil.gitops.owner import OWNER, Identity, mark
+from veil.manifest.values.container_resources import RESERVED_ONLY, is_reserved_only
+from veil.manifest.withheld import WITHHELD
+from veil.rollout.names import SUPPLIED, TEMPLATE_GENERATION
+from veil.types import Obj
+
+SYNC = "veil-gitops"
+"""This is the field manager of every sync."""
+
+FROM_GIT = "veil.dev/annotations-from-git"
+"""Holds the names of Git's annotations, which is all that a node of 0.8.0 reads and writes, and then the fields' digests."""
+
+KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPLIED)
+"""A restart or a home node sets these annotations of a template. To remove one would replace every container."""
+
+_FIELDS = "fields="
+_DIGEST_CHARS = 6
+
+_NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT)
+"""Nodes set these, whatever an exported manifest says."""
+
+
+def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
+    """Returns the object to send: what the commit says, the list of that, and the source's mark."""
+    sent = deepcopy({part: value for part, value in obj.items() if part != "status"})
+    for path, value in fields_of(sent).items():
+        if value == {} and "metadata" in path:  # it would stand for the whole map, and undo a restart
+            remove_field(sent, path)
+    metadata = sent["metadata"]
+    notes = {name: text for name, text in (metadata.pop("annotations", None) or {}).items() if name not in _NODES}
+    digests = "".join(sorted(map(_digest, _said(with_mark(sent, wanted=False)))))
+    metadata["labels"] = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
+    metadata["annotations"] = notes | {FROM_GIT: ",".join([*sorted(notes), _FIELDS + digests])}
+    return sent
+
+
+def without_dropped(live: Obj, applied: Obj) -> Obj:
+    """Returns a copy of ``live`` without what Git said before, and does not say in ``applied``.
+
+    An object without the list is taken over: all of its spec and labels count as Git's, but for what people operate.
+    """
+    names = (live["metadata"].get("annotations") or {}).get(FROM_GIT, "").split(",")
+    text = names[-1].removeprefix(_FIELDS)
+    digests = {text[start : start + _DIGEST_CHARS] for start in range(0, len(text), _DIGEST_CHARS)}
+
+    def was_said(path: Path) -> bool:
+        if path[:2] == ("metadata", "annotations"):
+            return path[2] in names
+        if not names[-1].startswith(_FIELDS):
+            return _is_taken_over(live, path)
+        return _digest(path) in digests or (is_reserved_only(live) and "resources" in path)
+
+    rest = deepcopy(live)
+    for path in sorted(filter(was_said, _said(live) - _said(applied)), key=len):
+        if not path[-1].startswith(ITEM):
+            remove_field(rest, path)
+        elif (item := value_at(rest, path)) is not None:  # a container goes with what others have added to it
+            value_at(rest, path[:-1]).remove(item)
+            if not value_at(rest, path[:-1]):
+                remove_field(rest, path[:-1])
+    return {"spec": {}} | rest
+
+
+def _said(obj: Obj) -> set[Path]:
+    """Returns the fields, the items of lists, and the maps that hold defaults or mean something while they are empty."""
+    paths = set()
+    for path in fields_of(obj):
+        paths.add(path)
+        if "metadata" not in path and path[1:2] not in (("data",), ("binaryData",)):
+            paths.update(path[:end] for end in range(2, len(path)) if not path[end].startswith(ITEM))
+    return paths
+
+
+def _is_taken_over(live: Obj, path: Path) -> bool:
+    if path[0] != "spec":
+        return path[:2] == ("metadata", "labels")
+    operated = PERSONAL if live["kind"] == "GitSource" else ("replicas",)
+    return path[1] not in operated and path[-1] not in KEPT_NOTES
+
+
+def _digest(path: Path) -> str:
+    return base64.urlsafe_b64encode(hashlib.sha256("\0".join(path).encode()).digest()).decode()[:_DIGEST_CHARS]

@@ -1,0 +1,87 @@
+"""Asks the API what applying each object would give, which only it knows: it has the defaults and the fields of others.
+
+An answer counts until the commit or the stored object changes, so most syncs ask nothing.
+"""
+
+from collections.abc import Mapping
+
+from veil.client.kinds import GITSOURCES
+from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
+from veil.gitops import nested
+from veil.gitops.cluster import Cluster, together
+from veil.gitops.commit_reader import NOTHING_APPLIED
+from veil.gitops.owned_fields import as_applied
+from veil.gitops.owner import Identity
+from veil.gitops.plan import DescribedObject
+from veil.gitops.retention import is_left_alone
+from veil.gitops.status import digest_of
+from veil.types import Obj
+
+
+class Trials:
+    """Tries and writes the objects of the source with ``uid``."""
+
+    def __init__(self, cluster: Cluster, uid: str) -> None:
+        self._cluster = cluster
+        self._uid = uid
+        self._answers: dict[Identity, tuple[str, Obj]] = {}
+
+    async def tried(
+        self, wanted: Mapping[Identity, DescribedObject], live: Mapping[Identity, Obj], *, is_new: bool
+    ) -> dict[Identity, DescribedObject]:
+        """Returns the objects as they would be shown.
+
+        Raises ManifestInvalid if the API refuses one of a new commit. Of an applied commit such an object fails alone, when it
+        is written.
+        """
+        self._answers = {identity: answer for identity, answer in self._answers.items() if identity in wanted}
+        shown, failed = await together(lambda identity: self._try(identity, wanted[identity], live.get(identity)), wanted)
+        if passing := [refusal for refusal in failed.values() if refusal.retryable]:
+            raise passing[0]
+        if failed and is_new:
+            raise _invalid(wanted, failed)
+        for identity in failed:
+            shown[identity] = as_applied(wanted[identity].obj, self._uid, identity)
+            if identity in live:
+                shown[identity]["metadata"]["annotations"] = live[identity]["metadata"].get("annotations")
+        return {identity: described._replace(shown=shown[identity]) for identity, described in wanted.items()}
+
+    async def write(self, identity: Identity, described: DescribedObject) -> Obj:
+        """Applies the object, and returns it as it is stored."""
+        stored = await self._cluster.apply(as_applied(described.obj, self._uid, identity), written_as=described.written_as)
+        self._answers[identity] = _question(described, stored), stored
+        return stored
+
+    async def _try(self, identity: Identity, described: DescribedObject, live: Obj | None) -> Obj:
+        if described.is_left_out or is_left_alone(described.obj, live):
+            return described.obj
+        question = _question(described, live)
+        if identity not in self._answers or self._answers[identity][0] != question:
+            sent = as_applied(described.obj, self._uid, identity)
+            answer = await self._cluster.apply(sent, written_as=described.written_as, dry_run=True)
+            self._answers[identity] = question, _as_listed(answer, sent, live)
+        return self._answers[identity][1]
+
+
+def _question(described: DescribedObject, live: Obj | None) -> str:
+    stored = live and [live.get("spec"), *(live["metadata"].get(part) for part in ("uid", "labels", "annotations"))]
+    return digest_of([described.obj, described.written_as, stored])
+
+
+def _as_listed(answer: Obj, sent: Obj, live: Obj | None) -> Obj:
+    """An answer masks credentials, and words lists as kubectl last wrote them. Its generation says whether the spec changes."""
+    if sent["kind"] == GITSOURCES.kind:
+        return {**answer, "spec": nested.with_credentials(answer["spec"], sent["spec"], (live or {}).get("spec") or {})}
+    if live and live["metadata"].get("generation", 0) == answer["metadata"].get("generation"):
+        return {**answer, "spec": live.get("spec")}
+    return answer
+
+
+def _invalid(wanted: Mapping[Identity, DescribedObject], refused: Mapping[Identity, VeilError]) -> ManifestInvalid:
+    """Returns what the API refuses, with the file and line of the object."""
+    errors = []
+    for identity, error in refused.items():
+        text = f"{error.message}: {error.hint}" if isinstance(error, AlreadyExists) and error.hint else error.message
+        causes = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", text)]
+        errors += [cause._replace(file=wanted[identity].file, line=wanted[identity].line) for cause in causes]
+    return ManifestInvalid(sorted(errors, key=lambda error: (error.file, error.line)), hint=NOTHING_APPLIED)
