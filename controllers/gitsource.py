@@ -120,10 +120,11 @@ class GitSourceController:
         if source["metadata"].get("deletionTimestamp"):
             return None if await self._deletion.finish(source) else backoff.failed()
         await self._deletion.prepare(source)
-        if (await self._syncer.sync(source)).retry_soon:
+        outcome = await self._syncer.sync(source)
+        if outcome.retry_soon:
             return backoff.failed()
         backoff.worked()
-        return jittered(_interval_s(source), SPREAD, self._random)
+        return outcome.again_s or jittered(_interval_s(source), SPREAD, self._random)
 
 
 def _key_of(source: Obj) -> GitSourceName:

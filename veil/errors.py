@@ -21,6 +21,8 @@
     │   ├── ApplyFailed                some objects of a commit could not be written
     │   ├── RemovalFailed              some objects that are not in Git any more are still there
     │   ├── RemovalWaits               another source that may describe them cannot be read
+    │   ├── StepWaits                  a step of a sync is not healthy yet, so later ones wait
+    │   ├── StepFailed                 a step of a sync has failed, so later ones are not applied
     │   ├── RestoreNeedsConfirmation   a restore would put an empty or a foreign copy over data
     │   └── PruneNeedsConfirmation     a commit would remove so much that a person has to agree
     ├── Unavailable           exit 2   a part is down: a retry can help
@@ -204,6 +206,16 @@ class RemovalFailed(Refused):
 
 class RemovalWaits(Refused):
     """Another source may describe what is to be removed, and its newest commit cannot be read."""
+
+
+class StepWaits(Refused):
+    """A step of a sync is not healthy yet, so later ones wait."""
+
+    retryable = True
+
+
+class StepFailed(Refused):
+    """A step of a sync has failed, or is overdue, so later ones are not applied."""
 
 
 class RestoreNeedsConfirmation(Refused):

@@ -83,7 +83,8 @@ def _marks() -> list[list[str]]:
     rows = [["annotation or label", "values", "fate", "why"]]
     for fate in FATES:
         names, values = (", ".join(f"`{word}`" for word in words) for words in (fate.names, fate.values))
-        rows.append([names, values or "any", fate.effect.value + (" on a workload" if fate.only_with_pods else ""), fate.why])
+        where = " on a workload" * fate.only_with_pods + ", in a sync" * fate.only_in_sync
+        rows.append([names, values or "any", fate.effect.value + where, fate.why])
     return rows
 
 

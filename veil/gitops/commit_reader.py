@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.gitops.build.units import SyncUnit
 from veil.gitops.cluster import Cluster
 from veil.gitops.editors import sent_by, syncs_as_editor
 from veil.gitops.owner import Identity
@@ -32,6 +33,12 @@ class Described(Judged, Protocol):
     @property
     def line(self) -> int: ...
 
+    @property
+    def unit(self) -> str: ...
+
+    @property
+    def random(self) -> tuple[tuple[tuple[str, ...], object], ...]: ...
+
 
 class NamedCommit(Protocol):
     """Says what a ref names now."""
@@ -50,6 +57,9 @@ class CommitContents(Protocol):
 
     @property
     def objects(self) -> Sequence[Described]: ...
+
+    @property
+    def units(self) -> Sequence[SyncUnit]: ...
 
     @property
     def left_out(self) -> Sequence[str]:
@@ -88,6 +98,7 @@ class ReadCommit:
     reading: str
     """Says how the commit was read: another path of the same commit describes something else."""
     objects: dict[Identity, DescribedObject]
+    units: Sequence[SyncUnit]
     skipped: int
     """How many files and folders were left out."""
     history_rewritten: bool
@@ -128,12 +139,21 @@ class CommitReader(Generic[R]):
         for identity, (obj, given) in _by_identity(contents.objects, source["metadata"]["namespace"]).items():
             sent = sent_by(source, obj)
             objects[identity] = DescribedObject(
-                sent, sent, _digest(sent), given.written_as, identity in left_out, given.file, given.line
+                sent,
+                sent,
+                _digest(sent),
+                given.written_as,
+                identity in left_out,
+                given.file,
+                given.line,
+                given.unit,
+                given.random,
             )
         known = ReadCommit(
             commit=resolved.commit,
             reading=reading,
             objects=dict(sorted(objects.items())),
+            units=contents.units,
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,
             warnings=warnings,

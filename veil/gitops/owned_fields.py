@@ -47,6 +47,11 @@ def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
     return sent
 
 
+def lists_fields(live: Obj) -> bool:
+    """True if a sync has noted Git's fields on the object."""
+    return _FIELDS in (live["metadata"].get("annotations") or {}).get(FROM_GIT, "")
+
+
 def without_dropped(live: Obj, applied: Obj) -> Obj:
     """Returns a copy of ``live`` without what Git said before, and does not say in ``applied``.
 
@@ -59,7 +64,7 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
     def was_said(path: Path) -> bool:
         if path[:2] == ("metadata", "annotations"):
             return path[2] in names
-        if not names[-1].startswith(_FIELDS):
+        if not lists_fields(live):
             return _is_taken_over(live, path)
         return _digest(path) in digests or (is_reserved_only(live) and "resources" in path)
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from veil.gitops.order.hooks import is_hook
 from veil.gitops.owned_fields import FROM_GIT
 from veil.gitops.owner import Identity, is_owned, owner_of
 from veil.gitops.retention import is_left_alone, why_confirmed, why_kept
@@ -52,6 +53,9 @@ class DescribedObject(NamedTuple):
     """True if a mark keeps the object from being written. What is there of it stays."""
     file: str = ""
     line: int = 0
+    unit: str = ""
+    random: tuple[tuple[tuple[str, ...], object], ...] = ()
+    """See :mod:`veil.gitops.build.random_values`."""
 
 
 class Left(NamedTuple):
@@ -89,6 +93,8 @@ class SyncPlan:
     change: tuple[Obj, ...] = ()
     annotate: tuple[Obj, ...] = ()
     """Holds stored objects with new annotations. This node cannot read all of them, so an apply would replace containers."""
+    hooks: frozenset[Identity] = frozenset()
+    """Names the objects that only an event writes. Each run is another object, so the inventory has no uid for them."""
     drifted: tuple[Identity, ...] = ()
     """Names the objects of ``create`` and ``change`` that are not as they were applied."""
     unchanged: Mapping[Identity, str] = field(default_factory=dict)
@@ -122,6 +128,7 @@ def contested(facts: Facts) -> frozenset[str]:
 def plan(facts: Facts) -> SyncPlan:
     """Compares the commit with the cluster. ``facts.neighbours`` know what those of :func:`contested` describe."""
     create, change, annotate, drifted, left, claimed = [], [], [], [], [], {}
+    hooks = set()
     left_alone = _left_alone(facts)
     unchanged = {identity: uid for identity, uid in _applied(facts).items() if identity in left_alone}
     for identity, wanted in facts.wanted.items():
@@ -132,9 +139,13 @@ def plan(facts: Facts) -> SyncPlan:
         if owner and _may_describe(facts.neighbours[owner], identity):
             left.append(Left(identity, facts.neighbours[owner].name))
             continue
-        if live is None:
-            create.append(wanted.obj)
-            drifted.append(identity)
+        if live is None or is_hook(wanted.obj):
+            if is_hook(wanted.obj):
+                hooks.add(identity)
+                unchanged[identity] = ABOUT_TO_BE_MADE
+            else:
+                create.append(wanted.obj)
+                drifted.append(identity)
             if facts.inventory.get(identity) != ABOUT_TO_BE_MADE:
                 claimed[identity] = ABOUT_TO_BE_MADE
             continue
@@ -172,6 +183,7 @@ def plan(facts: Facts) -> SyncPlan:
         create=tuple(create),
         change=tuple(change),
         annotate=tuple(annotate),
+        hooks=frozenset(hooks),
         drifted=tuple(drifted),
         unchanged=unchanged,
         claimed=claimed,

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from veil.client.kinds import EVENTS, GITSOURCES
-from veil.errors import FieldError, VeilError
+from veil.errors import FieldError, StepWaits, VeilError
 from veil.gitops.cluster import SyncApi
 from veil.gitops.owner import Identity
 from veil.gitops.plan import Left
@@ -79,6 +79,16 @@ class SyncReport:
             )
             await self._write({"inventory": inventory}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
 
+    async def progressed(self, units: list[Obj]) -> None:
+        """Anchors how far the units have got: see :mod:`veil.gitops.order.progress`."""
+        if units != self._status.get("units"):
+            commit = self._status["lastAttemptedCommit"]
+            await self._write({"units": units}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
+
+    async def waits(self, why: StepWaits) -> None:
+        """Reports that the sync goes on later. A request for it is not handled yet."""
+        await self._write({}, SyncState(False, why.reason, why.message, is_under_way=True))
+
     async def failed(self, error: Exception) -> bool:
         """Reports a failure, with the error's class as its reason.
 
@@ -146,7 +156,7 @@ class SyncReport:
         before = self._status.get("conditions") or []
         shown = conditions(before, state, generation=self._generation, now=self._now())
         asked = ((self._source.get("spec") or {}).get("request") or {}).get("at")
-        if state.ready is not None and asked:
+        if state.ready is not None and not state.is_under_way and asked:
             changes = {**changes, "handledRequest": asked}
         changes = {**changes, "conditions": shown}
         changes = {key: value for key, value in changes.items() if self._status.get(key) != value}

@@ -21,20 +21,21 @@ class SyncState(NamedTuple):
     message: str
     stalled: bool = False
     """True if the sync goes on only after a person has acted."""
+    is_under_way: bool = False
 
 
 def conditions(before: Iterable[Obj], state: SyncState, *, generation: int, now: str) -> list[Obj]:
     """Returns ``Ready``, ``Reconciling`` and ``Stalled``; the time of a condition is when its status last changed."""
     old = {entry["type"]: entry for entry in before}
     message = state.message[:MESSAGE_MAX_CHARS]
-    going_on = state.ready is None
+    going_on = state.ready is None or state.is_under_way
     shown = {
         "Ready": ("True" if state.ready else "False", state.reason, message),
         "Reconciling": ("True" if going_on else "False", state.reason, message if going_on else ""),
         "Stalled": ("True" if state.stalled else "False", state.reason, message if state.stalled else ""),
     }
     observed = dict.fromkeys(shown, generation)
-    if going_on:
+    if state.ready is None:
         ready = old.get("Ready", {"status": "Unknown", "reason": state.reason, "message": message})
         shown["Ready"] = (ready["status"], ready["reason"], ready["message"])
         observed["Ready"] = ready.get("observedGeneration", generation)

@@ -7,7 +7,7 @@ the next sync compares again, and finds what is left to do.
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Generic, NamedTuple
 
@@ -17,11 +17,14 @@ from veil.errors import (
     PruneNeedsConfirmation,
     RemovalFailed,
     RemovalWaits,
+    StepFailed,
+    StepWaits,
     VeilError,
 )
 from veil.gitops.autoscaled import overruled, with_counts
 from veil.gitops.cluster import Cluster, SyncApi, together
-from veil.gitops.commit_reader import CommitReader, Git, R, is_new_commit, read_as
+from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as
+from veil.gitops.order.advance import Obstacle, SyncPass
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
@@ -36,12 +39,17 @@ log = logging.getLogger(__name__)
 NEIGHBOUR_MAX_S = 10.0
 """How long a sync waits for what another source of the namespace describes."""
 
+LOOK_MIN_S, LOOK_MAX_S, LOOK_SHARE = 1.0, 15.0, 0.2
+"""A sync that waits for a step looks again after this share of the time that it has waited, within these bounds."""
+
 
 class SyncOutcome(NamedTuple):
     """Says how a sync ended. ``retry_soon``: it failed by something that may be over in a moment."""
 
     done: bool
     retry_soon: bool = False
+    again_s: float | None = None
+    """When to look again at a step that the sync waits for."""
 
 
 class Preview(NamedTuple):
@@ -63,21 +71,24 @@ class Syncer(Generic[R]):
         self._reader = CommitReader(git, cluster)
         self._now = now
         self._trials: dict[str, Trials] = {}
+        self._waiting: dict[str, tuple[object, float]] = {}
+        """Holds what each source waits for, and since when."""
 
     def forget(self, uid: str) -> None:
         """Drops what was read for a source that is gone."""
         self._reader.forget(uid)
         self._trials.pop(uid, None)
+        self._waiting.pop(uid, None)
 
     async def sync(self, source: Obj) -> SyncOutcome:
         """Brings the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
         report = SyncReport(self._sources, source, self._now)
         try:
             _require_valid(source)
-            await self._sync(source, report)
+            again_s = await self._sync(source, report)
         except Exception as error:  # noqa: BLE001 - reported and logged; the source is followed on
             return SyncOutcome(done=False, retry_soon=await report.failed(error))
-        return SyncOutcome(done=True)
+        return SyncOutcome(done=again_s is None, again_s=again_s)
 
     async def preview(self, source: Obj) -> Preview:
         """Returns what the newest commit would change. Nothing is written. Raises what keeps a sync back."""
@@ -102,7 +113,8 @@ class Syncer(Generic[R]):
         )
         await self._remove(replace(step, remove=remove, waiting=waiting))
 
-    async def _sync(self, source: Obj, report: SyncReport) -> None:
+    async def _sync(self, source: Obj, report: SyncReport) -> float | None:
+        """Returns when to look again if a step is not healthy yet."""
         status, spec = source.get("status") or {}, source["spec"]
         resolved = await self._git.resolve(source)
         commit, before = resolved.commit, status.get("lastAppliedCommit", "")
@@ -118,11 +130,22 @@ class Syncer(Generic[R]):
                 f"{listed([*step.remove, *step.waiting])}{reasons}; nothing of it was applied",
                 hint=f"if you intend that: `veil gitops reconcile {source['metadata']['name']} --prune`",
             )
+        steps = SyncPass(source, described, facts, step, self._cluster, report)
+        is_new = steps.has_event
         if not is_new and spec.get("driftPolicy") == "Report" and step.drifted:
             await report.drifted(commit, step.drifted)
-            return
+            return None
         await report.claims(commit, step.claimed)
-        inventory = await self._apply(facts, step)
+        inventory = dict(step.unchanged)
+
+        async def write(changed: Sequence[Identity]) -> dict[Identity, Obj]:
+            written = await self._apply(facts, step, changed)
+            inventory.update({identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()})
+            return written
+
+        if obstacle := await steps.advance(write):
+            return await self._wait(facts.uid, described, obstacle, report)
+        self._waiting.pop(facts.uid, None)
         await self._remove(step)
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
         digests = {identity: wanted.digest for identity, wanted in described.objects.items()}
@@ -147,6 +170,22 @@ class Syncer(Generic[R]):
                 digests=digests,
             )
         )
+        return None
+
+    async def _wait(self, uid: str, described: ReadCommit, obstacle: Obstacle, report: SyncReport) -> float:
+        """Returns when to look again. Raises StepFailed. An overdue step that gets healthy later still lets the sync go on."""
+        awaited, now_s = (described.commit, obstacle.step), asyncio.get_running_loop().time()
+        if uid not in self._waiting or self._waiting[uid][0] != awaited:
+            self._waiting[uid] = awaited, now_s
+        waited_s = now_s - self._waiting[uid][1]
+        timeout_s = next(unit.timeout_s for unit in described.units if unit.name == obstacle.step.unit)
+        where = f"commit {described.commit[:SHORT_DIGITS]}, {obstacle.step}: {named(obstacle.identity)}"
+        why = obstacle.ailment.why
+        if obstacle.ailment.has_failed or waited_s > timeout_s:
+            state = "has failed" if obstacle.ailment.has_failed else f"is not healthy after {timeout_s:g} s"
+            raise StepFailed(f"{where} {state}: {why}", hint="later steps are not applied: push a correction or a revert")
+        await report.waits(StepWaits(f"{where} is awaited: {why}"))
+        return min(LOOK_MAX_S, max(LOOK_MIN_S, waited_s * LOOK_SHARE))
 
     # reading
 
@@ -204,10 +243,9 @@ class Syncer(Generic[R]):
 
     # writing
 
-    async def _apply(self, facts: Facts, step: SyncPlan) -> dict[Identity, str]:
-        """Sends what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
+    async def _apply(self, facts: Facts, step: SyncPlan, changed: Sequence[Identity]) -> dict[Identity, Obj]:
+        """Writes these objects, and returns them as they are stored. Raises ApplyFailed when some could not be written."""
         annotated = {identity_of(obj): obj for obj in step.annotate}
-        changed = [*map(identity_of, (*step.create, *step.change)), *annotated]
         written: dict[Identity, Obj] = {}
         failed: dict[Identity, VeilError] = {}
 
@@ -221,12 +259,11 @@ class Syncer(Generic[R]):
             done, refused = await together(write, turn)
             written |= done
             failed |= refused
-        inventory = {**step.unchanged, **{identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()}}
         if failed:
             raise ApplyFailed(
                 f"{len(failed)} of {len(changed)} changed objects could not be applied: {_reasons(failed)}", hint=_hint(failed)
             )
-        return inventory
+        return written
 
     async def _remove(self, step: SyncPlan) -> None:
         gone, failed = await together(lambda one: self._cluster.remove(one, step.remove[one]), step.remove)

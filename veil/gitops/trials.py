@@ -10,6 +10,7 @@ from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
 from veil.gitops import nested
 from veil.gitops.cluster import Cluster, together
 from veil.gitops.commit_reader import NOTHING_APPLIED
+from veil.gitops.order.hooks import is_hook
 from veil.gitops.owned_fields import as_applied
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
@@ -55,6 +56,9 @@ class Trials:
     async def _try(self, identity: Identity, described: DescribedObject, live: Obj | None) -> Obj:
         if described.is_left_out or is_left_alone(described.obj, live):
             return described.obj
+        if is_hook(described.obj):  # its next run replaces the stored one, so it is tried under a free name
+            metadata = described.obj["metadata"] | {"name": f"hook-{digest_of(identity)}"} if live else described.obj["metadata"]
+            described, live = described._replace(obj={**described.obj, "metadata": metadata}), None
         question = _question(described, live)
         if identity not in self._answers or self._answers[identity][0] != question:
             sent = as_applied(described.obj, self._uid, identity)

@@ -20,7 +20,7 @@ REFS = ("branch", "tag", "semver", "commit")
 DURATION_MIN_S = 1.0
 TIMEOUT_MAX_S = 600.0
 
-RECORDED = ("lastAppliedCommit", "lastAppliedRef", "lastAppliedAs", "inventory")
+RECORDED = ("lastAppliedCommit", "lastAppliedRef", "lastAppliedAs", "inventory", "units")
 """The parts of the status that are anchored, for the node that acts next."""
 
 _BELONGS = {

@@ -62,10 +62,10 @@ async def site(tmp_path: Path, work: Work, scratch_base: Path) -> AsyncIterator[
     await node.close()
 
 
-async def test_a_migration_that_nothing_waits_for_leaves_the_old_version(site: Site) -> None:
+async def test_the_old_version_stays_while_a_migration_runs(site: Site) -> None:
     site.push(marked("Job", "migrate", {"argocd.argoproj.io/hook": "PreSync"}), web(2))
-    assert 'all.yaml:5: metadata.annotations["argocd.argoproj.io/hook"]: PreSync' in await site.sync()
-    assert site.replicas() == {"web": 1}
+    assert "phase PreSync: Workload default/migrate is awaited" in await site.sync()
+    assert site.replicas() == {"web": 1, "migrate": 1}
 
 
 async def test_what_is_left_out_is_not_started_and_not_pruned(site: Site) -> None:
@@ -76,7 +76,7 @@ async def test_what_is_left_out_is_not_started_and_not_pruned(site: Site) -> Non
 
 
 async def test_a_commit_that_an_earlier_release_applied_stays_in_force(site: Site) -> None:
-    hook = {"helm.sh/hook": "pre-delete"}
+    hook = {"helm.sh/hook": "pre-remove"}
     commit = site.push(web(1, hook), marked("Job", "cleanup", hook), marked("Deployment", "lost", {}))
     await site.controllers.patch(GITSOURCES, "shop", {"status": {"lastAppliedCommit": commit}}, "default", subresource="status")
     assert "is applied" in await site.sync()

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from veil.api import field_managers
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
+from veil.gitops.build.units import SyncUnit
 from veil.manifest.git_sources import masked, unmasked
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.validation.validate import default, validate_object
@@ -206,6 +207,8 @@ class Described(NamedTuple):
     line: int
     written_as: str = ""
     verdicts: tuple[()] = ()
+    unit: str = ""
+    random: tuple[()] = ()
 
 
 class Resolved(NamedTuple):
@@ -217,6 +220,7 @@ class Contents(NamedTuple):
     objects: list[Described]
     history_rewritten: bool
     left_out: list[str]
+    units: list[SyncUnit]
 
 
 class MemoryGit:
@@ -227,6 +231,8 @@ class MemoryGit:
         self.commits: dict[str, dict[str, Obj | VeilError]] = {}
         self.parents: dict[str, str] = {}
         self.reads = 0
+        self.units = [SyncUnit()]
+        """Each has the files in the folder of its name."""
         self.wait_s: dict[str, float] = {}
 
     def push(self, *objects: Obj, url: str = "file:///srv/shop.git", force: bool = False, **files: Obj | VeilError) -> str:
@@ -256,12 +262,13 @@ class MemoryGit:
                 if isinstance(content, VeilError):
                     raise content
                 obj = validate_object(content) if content["apiVersion"] == "apps/v1" else deepcopy(content)
-                found.append(Described(obj, file, 1, written_as(content["kind"], obj)))
+                unit = next((unit.name for unit in self.units if file.startswith(f"{unit.name}/")), "")
+                found.append(Described(obj, file, 1, written_as(content["kind"], obj), unit=unit))
         ancestors, one = [], resolved.commit
         while one:
             ancestors.append(one)
             one = self.parents[one]
-        return Contents(found, bool(applied) and applied not in ancestors, ["README.md"])
+        return Contents(found, bool(applied) and applied not in ancestors, ["README.md"], self.units)
 
 
 def broken(file: str) -> ManifestInvalid:

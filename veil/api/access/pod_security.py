@@ -13,6 +13,7 @@ from veil.api.ports import Caller
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
 from veil.gitops import editors
+from veil.gitops.owned_fields import FROM_GIT, lists_fields
 from veil.manifest import autoscalers, own_names
 from veil.manifest.backups import backup_rules
 from veil.manifest.claims import as_own, claims_of
@@ -195,7 +196,8 @@ def _adds_nothing(new: Obj, live: Obj) -> bool:
     if spec.get("replicas", 0) < before.get("replicas", 0):
         stopping.append("replicas")
     ignored = dict.fromkeys(stopping)
-    return spec | ignored == before | ignored and _own_annotations(new) == _own_annotations(live)
+    first_list = {} if lists_fields(live) else {FROM_GIT: ""}  # without it a sync owns more
+    return spec | ignored == before | ignored and _own_annotations(new) | first_list == _own_annotations(live) | first_list
 
 
 def _own_annotations(obj: Obj) -> Obj:

@@ -54,7 +54,7 @@ def build(
 
     Raises ManifestInvalid with all that is wrong, each with its file and line.
     """
-    building = _Building(CommitFiles(tree), ignore)
+    building = _Building(CommitFiles(tree), ignore, in_sync=not with_roles)
     where = Located(None, path)
     objects: list[BuiltObject] = []
     try:
@@ -82,7 +82,8 @@ def left_out(tree: Tree, path: str, *, ignore: Sequence[str] = ()) -> list[str]:
 class _Building:
     """Runs one build. A problem does not end it: what has one is left out of what follows."""
 
-    def __init__(self, files: CommitFiles, ignore: Sequence[str]) -> None:
+    def __init__(self, files: CommitFiles, ignore: Sequence[str], *, in_sync: bool = True) -> None:
+        self._in_sync = in_sync
         self.files = files
         self.problems = Problems()
         self.left_out: list[str] = []
@@ -196,7 +197,9 @@ class _Building:
                 needless(obj.error(("kind",), f"{obj.kind} {obj.name} is left out: {NEEDLESS[obj.kind]}"))
                 continue
             with self.problems.collected(obj):
-                valid, verdicts = validate_and_judge(obj, kinds=ROLE_KINDS if obj.kind in ROLE_KINDS else ANCHORED_KINDS)
+                valid, verdicts = validate_and_judge(
+                    obj, kinds=ROLE_KINDS if obj.kind in ROLE_KINDS else ANCHORED_KINDS, in_sync=self._in_sync
+                )
                 valid = _in_namespace(valid, namespace)
                 other = first.setdefault(identity_of(valid), obj)
                 if other is not obj and not (obj.kind in ROLE_KINDS and other.value == obj.value):

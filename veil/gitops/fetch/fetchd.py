@@ -29,6 +29,7 @@ from veil.errors import (
     VeilError,
 )
 from veil.gitops.build.objects import build, left_out
+from veil.gitops.build.units import SyncUnit
 from veil.gitops.fetch import partial_clone, signatures, transport
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.commits import CommitTree
@@ -111,6 +112,7 @@ class FetchAnswer(msgspec.Struct, kw_only=True):
     """Holds what the parent gets."""
 
     objects: list[GivenObject] = []
+    units: tuple[SyncUnit, ...] = (SyncUnit(),)
     left_out: list[str] = []
     """Holds files and folders that were not read (ignored, hidden or submodules), and objects of kinds that are not needed here.
     """

@@ -35,6 +35,7 @@ class Effect(Enum):
     CREATED_ONLY = "only created"
     PAUSED = "not synced"
     RESUMED = "synced"
+    ORDERED = "honoured"
     LEFT_OUT = "left out, with a warning"
     WARNED = "warning"
     WAVE = "warning; refused if a Job or Pod and another workload are in different waves"
@@ -49,6 +50,7 @@ class MarkFate(NamedTuple):
     effect: Effect
     why: str
     only_with_pods: bool = False
+    only_in_sync: bool = False
 
 
 def _under(domain: str, *names: str) -> tuple[str, ...]:
@@ -57,13 +59,15 @@ def _under(domain: str, *names: str) -> tuple[str, ...]:
 
 _ARGO, _FLUX = "argocd.argoproj.io", "kustomize.toolkit.fluxcd.io"
 SYNC_WAVE = f"{_ARGO}/sync-wave"
-_HELM_HOOK, _ARGO_HOOK, _OPTIONS = ("helm.sh/hook",), _under(_ARGO, "hook"), _under(_ARGO, "sync-options")
+HELM_HOOK, ARGO_HOOK, HOOK_WEIGHT = "helm.sh/hook", f"{_ARGO}/hook", "helm.sh/hook-weight"
+DELETE_POLICIES = ("helm.sh/hook-delete-policy", f"{_ARGO}/hook-delete-policy")
+_HELM_HOOK, _ARGO_HOOK, _OPTIONS = (HELM_HOOK,), (ARGO_HOOK,), _under(_ARGO, "sync-options")
 _RELEASE_STEPS = ("pre-install", "pre-upgrade", "post-install", "post-upgrade")
 
-_AT_ONCE = "Veil would apply this hook at once, without its event: remove the object"
+_AT_ONCE = "`veil apply` would apply this hook at once, without its event: remove the object"
 _UNORDERED = (
-    "Veil would start this hook beside the other objects, and go on if it fails: "
-    "move its work into an init container, or apply it in a step of its own without the mark"
+    "`veil apply` would start this hook beside the other objects, and go on if it fails: "
+    "follow the files with a GitSource, move its work into an init container, or apply it in a step of its own without the mark"
 )
 _OR_HELM = "; `helm install` runs a chart's hooks"
 _ORDINARY = "Veil applies this hook as an ordinary object, whenever it changes"
@@ -74,14 +78,33 @@ _IN_PLACE = "Veil changes the object in place: delete it to have it created agai
 _REVERTS = "a sync reverts changes to what Git says, unless the GitSource has `driftPolicy: Report`"
 _NOTE = "it only informs the tool"
 
+_IN_PHASE = "a Job or Pod runs once for its event, and another object is applied in that phase"
+_NO_EVENT = "a sync never runs this hook: do its work yourself if you need it"
+
+_IN_SYNC = (
+    MarkFate(_HELM_HOOK, _RELEASE_STEPS, Effect.ORDERED, _IN_PHASE),
+    MarkFate(_ARGO_HOOK, ("PreSync", "Sync", "PostSync"), Effect.ORDERED, _IN_PHASE),
+    MarkFate(_HELM_HOOK, ("pre-delete", "post-delete"), Effect.LEFT_OUT, _NO_EVENT),
+    MarkFate(_ARGO_HOOK, ("PreDelete", "PostDelete", "SyncFail"), Effect.LEFT_OUT, _NO_EVENT),
+    MarkFate((SYNC_WAVE, HOOK_WEIGHT), (), Effect.ORDERED, "a higher number waits until the lower ones are healthy"),
+    MarkFate(
+        DELETE_POLICIES,
+        ("before-hook-creation", "hook-succeeded", "hook-failed", "BeforeHookCreation", "HookSucceeded", "HookFailed"),
+        Effect.ORDERED,
+        "the sync deletes a Job or Pod then, and always before its next run",
+        only_with_pods=True,
+    ),
+)
+
 FATES = (
+    *(row._replace(only_in_sync=True) for row in _IN_SYNC),
     # Helm
     MarkFate(_HELM_HOOK, _RELEASE_STEPS, Effect.REFUSED, _UNORDERED + _OR_HELM, only_with_pods=True),
     MarkFate(_HELM_HOOK, (*_RELEASE_STEPS, "crd-install"), Effect.WARNED, _ORDINARY),
     MarkFate(_HELM_HOOK, ("pre-delete", "post-delete"), Effect.REFUSED, _AT_ONCE + _OR_HELM),
     MarkFate(_HELM_HOOK, ("pre-rollback", "post-rollback"), Effect.LEFT_OUT, "only `helm rollback` runs this hook"),
     MarkFate(_HELM_HOOK, ("test", "test-success", "test-failure"), Effect.LEFT_OUT, "only `helm test` runs this hook"),
-    MarkFate(("helm.sh/hook-weight",), (), Effect.WARNED, "Veil orders objects by their kind alone"),
+    MarkFate(("helm.sh/hook-weight",), (), Effect.WARNED, "only a GitSource keeps this order"),
     MarkFate(
         (*_under("helm.sh", "hook-delete-policy", "hook-delete-timeout"), f"{_ARGO}/hook-delete-policy"),
         (),
@@ -98,7 +121,7 @@ FATES = (
     MarkFate(_ARGO_HOOK, ("PreDelete", "PostDelete", "SyncFail"), Effect.REFUSED, _AT_ONCE),
     MarkFate(_ARGO_HOOK, ("Skip",), Effect.LEFT_OUT, _NOT_APPLIED),
     MarkFate((SYNC_WAVE,), ("0",), Effect.NONE, _USUAL),
-    MarkFate((SYNC_WAVE,), (), Effect.WAVE, "Veil orders objects by their kind alone, and waits for none"),
+    MarkFate((SYNC_WAVE,), (), Effect.WAVE, "only a GitSource keeps this order"),
     MarkFate(_OPTIONS, ("Prune=false", "Delete=false"), Effect.KEPT, _STAYS),
     MarkFate(_OPTIONS, ("Prune=confirm", "Delete=confirm"), Effect.CONFIRMED, "`veil gitops reconcile --prune` agrees"),
     MarkFate(_OPTIONS, ("Replace=true", "Force=true"), Effect.WARNED, _IN_PLACE),
@@ -203,11 +226,11 @@ def values_in(text: object) -> list[str]:
     return [] if text is None else [value.strip() for value in str(text).split(",") if value.strip()]
 
 
-def fate_of(name: str, value: str, *, has_pods: bool = False) -> MarkFate | None:
+def fate_of(name: str, value: str, *, has_pods: bool = False, in_sync: bool = False) -> MarkFate | None:
     """Returns the row for one value of a mark, whatever its case; None if Veil does not know it."""
     for row in rows_of(name):
         has_value = not row.values or any(fnmatchcase(value.lower(), known.lower()) for known in row.values)
-        if has_value and (has_pods or not row.only_with_pods):
+        if has_value and (has_pods or not row.only_with_pods) and (in_sync or not row.only_in_sync):
             return row
     return None
 

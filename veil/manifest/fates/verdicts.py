@@ -4,12 +4,13 @@ Each document gets its verdicts while its lines are known. They count only when 
 still finds a refused hook, and no prune removes an object that is left out.
 """
 
+import re
 from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple, Protocol
 
 from veil.errors import FieldError
-from veil.manifest.fates.marks import FATES, PARTS, SYNC_WAVE, Effect, fate_of, is_mark, rows_of, values_in
+from veil.manifest.fates.marks import FATES, HOOK_WEIGHT, PARTS, SYNC_WAVE, Effect, fate_of, is_mark, rows_of, values_in
 from veil.manifest.fates.sops import ciphertexts
 from veil.manifest.values.located import Located
 from veil.types import Obj
@@ -47,7 +48,7 @@ class Ruling(NamedTuple):
     is_left_out: bool
 
 
-def verdicts_on(located: Located, *, has_pods: bool) -> tuple[Verdict, ...]:
+def verdicts_on(located: Located, *, has_pods: bool, in_sync: bool = False) -> tuple[Verdict, ...]:
     """Returns the verdicts on a document, which may be invalid. An object that is left out gets no other verdict."""
     if not isinstance(located.value, dict):
         return ()
@@ -56,7 +57,7 @@ def verdicts_on(located: Located, *, has_pods: bool) -> tuple[Verdict, ...]:
     for part in PARTS:
         if isinstance(metadata, dict) and isinstance(metadata.get(part), dict):
             for name in filter(is_mark, metadata[part]):
-                for effect, message in _on_mark(name, values_in(metadata[part][name]), has_pods):
+                for effect, message in _on_mark(name, values_in(metadata[part][name]), has_pods, in_sync):
                     verdicts.append(Verdict(effect, located.error(("metadata", part, name), message)))
     return tuple([verdict for verdict in verdicts if verdict.effect is Effect.LEFT_OUT] or verdicts)
 
@@ -71,17 +72,19 @@ def _on_ciphertext(located: Located) -> list[Verdict]:
     return [Verdict(Effect.WARNED, located.error(text.path, f"{_ENCRYPTED}: the program gets ciphertext")) for text in texts[:1]]
 
 
-def _on_mark(name: str, values: list[str], has_pods: bool) -> Iterator[tuple[Effect, str]]:
+def _on_mark(name: str, values: list[str], has_pods: bool, in_sync: bool) -> Iterator[tuple[Effect, str]]:
     rows = rows_of(name)
     if not rows:
         meant = get_close_matches(name, [known for row in FATES for known in row.names], n=1, cutoff=0.9)
         yield Effect.REFUSED, ", or write ".join(["Veil does not know this mark of Helm, Argo CD or Flux: remove it", *meant])
         return
+    if in_sync and name in (SYNC_WAVE, HOOK_WEIGHT) and not re.fullmatch(r"([-+]?[0-9]{1,18})?", ",".join(values)):
+        yield Effect.REFUSED, 'must be a whole number, such as "-1"'
     known_values = ", ".join(dict.fromkeys(known for row in rows for known in row.values))
     unknown = Effect.REFUSED, f"unknown value: write one of {known_values}"
     values_by_fate: dict[tuple[Effect, str], list[str]] = {}
     for value in values:
-        fate = fate_of(name, value, has_pods=has_pods)
+        fate = fate_of(name, value, has_pods=has_pods, in_sync=in_sync)
         values_by_fate.setdefault((fate.effect, fate.why) if fate else unknown, []).append(value)
     has_other_events = any(effect is not Effect.LEFT_OUT for effect, _ in values_by_fate)
     for (effect, why), alike in values_by_fate.items():

@@ -97,6 +97,10 @@ class GivenObject(NamedTuple):
     """Names the kind that its author wrote, if that shares its names with others (see ``shared_names``)."""
     verdicts: tuple[Verdict, ...] = ()
     """Ask :func:`veil.manifest.fates.verdicts.rulings` about these before you apply the object."""
+    unit: str = ""
+    """Names the Kustomization or release that it comes from: see :mod:`veil.gitops.build.units`."""
+    random: tuple[tuple[tuple[str, ...], Any], ...] = ()
+    """Holds the fields that a chart draws anew each time, with a second draw: see :mod:`veil.gitops.build.random_values`."""
 
 
 def read(
@@ -170,14 +174,16 @@ def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = Tr
     return obj
 
 
-def validate_and_judge(located: Located, *, kinds: Sequence[str], rules: bool = True) -> tuple[Obj, tuple[Verdict, ...]]:
+def validate_and_judge(
+    located: Located, *, kinds: Sequence[str], rules: bool = True, in_sync: bool = False
+) -> tuple[Obj, tuple[Verdict, ...]]:
     """Returns what :func:`validate` does, and the verdicts on the document.
 
     An invalid document fails with its refusals if it has any: they explain a field `sops`, or a hook without a name.
     """
     kind = _kind_of(located)
     stored = next((form.stored for form in FORMS if form.kind == kind), kind)
-    verdicts = verdicts_on(located, has_pods=stored in ("Workload", "CronJob"))
+    verdicts = verdicts_on(located, has_pods=stored in ("Workload", "CronJob"), in_sync=in_sync)
     try:
         return validate(located, kinds=kinds, rules=rules), verdicts
     except ManifestInvalid:

@@ -53,7 +53,9 @@ def test_no_row_hides_another() -> None:
     for row in FATES:
         for name in row.names:
             assert is_mark(name)
-            assert {fate_of(name, value, has_pods=row.only_with_pods) for value in row.values or ("x",)} == {row}
+            assert {
+                fate_of(name, value, has_pods=row.only_with_pods, in_sync=row.only_in_sync) for value in row.values or ("x",)
+            } == {row}
 
 
 @pytest.mark.parametrize(

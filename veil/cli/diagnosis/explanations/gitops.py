@@ -99,6 +99,17 @@ SOURCES: dict[str, tuple[Cause, str, str]] = {
         "Veil could not write some objects of the commit. The message says which and why.",
         "Wait: the next sync retries them. If this persists, correct what the message names.",
     ),
+    "StepWaits": (
+        Cause.IN_PROGRESS,
+        "The sync waits for a hook to end or for a workload to get healthy. Later steps keep their old version meanwhile.",
+        "Wait, or run `veil why workload/NAME` for the workload that the message names.",
+    ),
+    "StepFailed": (
+        Cause.COMMIT,
+        "A hook has failed, or a workload did not get healthy in time. Later steps keep their old version.",
+        "Read `veil logs` of the workload that the message names, and push a correction or a revert. Any new commit runs a "
+        "failed hook again.",
+    ),
     "RemovalFailed": (
         Cause.COMMIT,
         "Veil could not remove some objects that were deleted from the repository. The message says which and why.",

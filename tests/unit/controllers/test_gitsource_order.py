@@ -1,0 +1,110 @@
+"""Phases, waves, hooks and dependencies, with a new controller after each step: any home node may act next."""
+
+from collections.abc import AsyncIterator
+
+import pytest
+
+from tests.unit.controllers.gitsource_doubles import workload
+from tests.unit.controllers.gitsource_world import World
+from veil.gitops.build.units import SyncUnit
+from veil.manifest.fates.marks import ARGO_HOOK, DELETE_POLICIES, HELM_HOOK, HOOK_WEIGHT, SYNC_WAVE
+from veil.types import Obj
+
+pytestmark = pytest.mark.looptime
+
+
+@pytest.fixture
+async def world() -> AsyncIterator[World]:
+    world = World()
+    world.api.source()
+    yield world
+    await world.stop()
+
+
+def job(name: str, marks: dict[str, str]) -> Obj:
+    obj = workload(name, annotations=marks)
+    obj["spec"]["template"]["restartPolicy"] = "Never"
+    return obj
+
+
+async def synced(world: World, **conditions: str) -> str:
+    """Gives workloads a true condition, lets a new controller sync, and returns the reason of Ready."""
+    await world.stop()
+    for name, kind in conditions.items():
+        world.api.live(name)["status"] = {"conditions": [{"type": kind, "status": "True", "reason": "Complete"}]}
+    world.start()
+    await world.pass_by(1)
+    return world.api.condition()[1]
+
+
+def started(world: World) -> list[str]:
+    return [request.split()[-1] for request in world.api.requests if request.startswith("create Workload")]
+
+
+async def test_a_failed_hook_keeps_the_old_version_and_runs_once_for_each_commit(world: World) -> None:
+    world.git.push(workload("web"), workload("old"))
+    await synced(world)
+    files = workload("web", "busybox:2"), job("migrate", {ARGO_HOOK: "PreSync", DELETE_POLICIES[1]: "HookFailed,HookSucceeded"})
+    world.git.push(*files)
+    assert [await synced(world), await synced(world)] == ["StepWaits"] * 2
+    assert [await synced(world, migrate="Failed"), await synced(world)] == ["StepFailed"] * 2
+    assert "phase PreSync: Workload shop/migrate has failed" in world.api.condition()[2]
+    assert (world.api.written, world.api.workloads()) == ({"web": 1, "old": 1, "migrate": 1}, {"web", "old"})
+    world.git.push(*files)
+    assert [await synced(world), await synced(world, migrate="Complete")] == ["StepWaits", "Applied"]
+    world.git.push(*files)
+    assert await synced(world) == "Applied"
+    assert (world.api.written, world.api.workloads()) == ({"web": 2, "old": 1, "migrate": 2}, {"web"})
+
+
+async def test_helms_hooks_go_by_event_weight_and_name(world: World) -> None:
+    hooks = [
+        job("a", {HELM_HOOK: "pre-install", HOOK_WEIGHT: "10"}),
+        job("b", {HELM_HOOK: "pre-install", HOOK_WEIGHT: "10"}),
+        job("c", {HELM_HOOK: "pre-install,pre-upgrade,post-upgrade", HOOK_WEIGHT: "9"}),
+    ]
+    world.git.push(workload("web"), *hooks)
+    await synced(world)
+    for name in "cab":
+        assert started(world)[-1] == name
+        await synced(world, **{name: "Complete"})
+    world.git.push(workload("web", "busybox:2"), *hooks)
+    assert [await synced(world), await synced(world, c="Complete")] == ["StepWaits"] * 2
+    assert started(world) == ["c", "a", "b", "web", "c"]
+    assert [await synced(world, web="Progressing"), await synced(world, c="Complete")] == ["StepWaits", "Applied"]
+    assert started(world)[4:] == ["c", "c"]
+
+
+async def test_a_wave_waits_and_goes_on_also_when_it_is_overdue(world: World) -> None:
+    world.git.units = [SyncUnit(timeout_s=3)]
+    world.api.source(request={"at": "now"})
+    world.git.push(workload("db", annotations={SYNC_WAVE: "-1"}), workload("web"))
+    assert (await synced(world), world.api.status().get("handledRequest")) == ("StepWaits", None)
+    await world.pass_by(5)
+    assert (world.api.condition()[1], started(world)) == ("StepFailed", ["db"])
+    assert (await synced(world, db="Progressing"), started(world)) == ("Applied", ["db", "web"])
+
+
+async def test_a_unit_waits_only_for_those_that_it_depends_on(world: World) -> None:
+    world.git.units += [SyncUnit("web", depends_on=("db",)), SyncUnit("db"), SyncUnit("mail")]
+    world.git.push(web__web=workload("web"), db__db=workload("db"), mail__mail=workload("mail"))
+    assert (await synced(world), world.api.workloads()) == ("StepWaits", {"db", "mail"})
+    assert (await synced(world, db="Progressing"), started(world)[-1]) == ("Applied", "web")
+
+
+async def test_units_that_wait_for_each_other_are_refused(world: World) -> None:
+    world.git.units += [SyncUnit("a", depends_on=("b",)), SyncUnit("b", depends_on=("a",))]
+    world.git.push(workload("web"))
+    assert (await synced(world), started(world)) == ("ManifestInvalid", [])
+
+
+async def test_a_commit_that_an_earlier_release_applied_is_no_event(world: World) -> None:
+    commit = world.git.push(workload("web"), job("migrate", {ARGO_HOOK: "PreSync"}))
+    world.api.source()["status"] = {"lastAppliedCommit": commit}
+    assert (await synced(world), started(world)) == ("Applied", ["web"])
+
+
+async def test_a_hook_deletes_no_server_of_its_name(world: World) -> None:
+    world.api.put(workload("web", namespace="shop"))
+    world.git.push(job("web", {ARGO_HOOK: "PreSync"}))
+    assert (await synced(world), started(world), world.api.workloads()) == ("StepFailed", [], {"web"})

@@ -1,0 +1,1 @@
+"""A sync writes in steps, each of which waits until those before it are healthy."""

@@ -1,0 +1,156 @@
+"""Takes a sync as far through its steps as it can go now. It never sleeps: the next sync finds what is left.
+
+Health counts only where something waits for it. So a sick workload holds back neither its own correction, nor units that do not
+depend on it.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from veil.gitops.cluster import Cluster
+from veil.gitops.commit_reader import ReadCommit
+from veil.gitops.order import hooks
+from veil.gitops.order.health import Unhealthy, ailment_of
+from veil.gitops.order.hooks import FAILED, RUN, SUCCEEDED, SyncPhase
+from veil.gitops.order.progress import UnitProgress, continued, recorded
+from veil.gitops.order.steps import StepName, steps_of
+from veil.gitops.owned_fields import as_applied
+from veil.gitops.owner import Identity
+from veil.gitops.plan import Facts, SyncPlan
+from veil.gitops.reports import SyncReport
+from veil.gitops.status import digest_of
+from veil.manifest.ending import is_to_end
+from veil.manifest.schemas import identity_of
+from veil.types import Obj
+
+
+class Obstacle(NamedTuple):
+    """Names the object that holds a sync back."""
+
+    step: StepName
+    identity: Identity
+    ailment: Unhealthy
+
+
+class SyncPass:
+    """Goes through the steps of one source once."""
+
+    def __init__(
+        self, source: Obj, commit: ReadCommit, facts: Facts, plan: SyncPlan, cluster: Cluster, report: SyncReport
+    ) -> None:
+        self._commit = commit.commit
+        self._facts = facts
+        self._plan = plan
+        self._cluster = cluster
+        self._report = report
+        self._units = {unit.name: unit for unit in commit.units}
+        self._live = dict(facts.live)
+        self._itself = ("GitSource", source["metadata"]["namespace"], source["metadata"]["name"])
+        self._changed = set(map(identity_of, (*plan.create, *plan.change, *plan.annotate)))
+        self._steps = steps_of(
+            {identity: wanted for identity, wanted in facts.wanted.items() if not wanted.is_left_out}, commit.units
+        )
+        self._progress: dict[str, UnitProgress] = {}
+        before = recorded(source)
+        if before or plan.hooks or len(commit.units) > 1 or commit.units[0].revision:
+            self._progress = {name: self._progress_of(name, before.get(name), is_first=not before) for name in self._units}
+
+    @property
+    def has_event(self) -> bool:
+        """True if there is more to do than to correct drift. A chart can have a new version without a new commit."""
+        return self._facts.is_new or not all(progress.done for progress in self._progress.values())
+
+    def _progress_of(self, name: str, before: UnitProgress | None, *, is_first: bool) -> UnitProgress:
+        own = {identity: wanted for identity, wanted in self._facts.wanted.items() if wanted.unit == name}
+        revision = self._units[name].revision or digest_of([wanted.digest for wanted in own.values()])
+        if before is None and is_first and not self._facts.is_new:  # an earlier release has applied this commit
+            return UnitProgress(name=name, revision=revision, installed=True, done=True)
+        if before and own and all(wanted.is_left_out for wanted in own.values()):  # its event waits while it is suspended
+            return before
+        runs = any(identity[0] == "Workload" and identity in self._live for identity in own.keys() - self._plan.hooks)
+        return continued(before or UnitProgress(name=name, installed=runs), revision, self._commit)
+
+    async def advance(self, write: Callable[[Sequence[Identity]], Awaitable[Mapping[Identity, Obj]]]) -> Obstacle | None:
+        """Writes each step that may be written, and returns what holds the others back. Raises what the API raises."""
+        if not self.has_event:
+            await write(sorted(self._changed))
+            return None
+        await self._record()
+        before: dict[StepName, Obstacle | None] = {}
+        after: dict[StepName, Obstacle | None] = {}
+        held: dict[str, Obstacle] = {}
+        for name, step in self._steps.items():
+            before[name] = obstacle = _worst([*map(after.get, step.after_healthy), *map(before.get, step.after_written)])
+            changed = [identity for identity in step.objects if identity in self._changed]
+            due = [identity for identity in step.objects if self._is_due(name, identity)]
+            if obstacle is None:
+                self._live |= await write(changed)
+                obstacle = _worst([await self._run(name, identity) for identity in due])
+            progress = self._progress.get(name.unit)
+            is_awaited = name.is_end and self._units[name.unit].is_awaited and not (progress and progress.done)
+            if obstacle and (changed or self._are_open(name, due) or is_awaited):
+                held.setdefault(name.unit, obstacle)
+            if name.is_end and progress and name.unit not in held:
+                progress.done = progress.installed = True
+            after[name] = obstacle or _worst([self._obstacle(name, identity) for identity in step.objects])
+        await self._record()
+        return _worst(list(held.values()))
+
+    def _obstacle(self, step: StepName, identity: Identity) -> Obstacle | None:
+        if identity in self._plan.hooks or identity not in self._live or identity == self._itself:
+            return None
+        ailment = ailment_of(self._live[identity])
+        return Obstacle(step, identity, ailment) if ailment else None
+
+    def _is_due(self, step: StepName, identity: Identity) -> bool:
+        if identity not in self._plan.hooks or (progress := self._progress[step.unit]).done:
+            return False
+        return step.phase in hooks.phases_of(self._facts.wanted[identity].obj, "upgrade" if progress.installed else "install")
+
+    def _are_open(self, step: StepName, due: Sequence[Identity]) -> bool:
+        return any(self._progress[step.unit].hooks.get(_key(step, identity)) != SUCCEEDED for identity in due)
+
+    async def _run(self, step: StepName, identity: Identity) -> Obstacle | None:
+        """Starts the hook, or records how it ended. Returns None once it has succeeded."""
+        progress, key, live = self._progress[step.unit], _key(step, identity), self._live.get(identity)
+        run = digest_of([self._facts.uid, progress.name, progress.revision, progress.attempt, key])
+        started = live if live and (live["metadata"].get("labels") or {}).get(RUN) == run else None
+        if key not in progress.hooks:
+            if started is None:
+                return Obstacle(step, identity, await self._start(identity, run))
+            ailment = ailment_of(started)
+            if ailment and not ailment.has_failed:
+                return Obstacle(step, identity, ailment)
+            progress.hooks[key] = FAILED if ailment else SUCCEEDED
+            progress.failed_commit = self._commit if ailment else progress.failed_commit
+            await self._record()
+        if started and hooks.is_deleted_after(self._facts.wanted[identity].obj, progress.hooks[key]):
+            await self._cluster.remove(identity, started["metadata"]["uid"])
+        if progress.hooks[key] == SUCCEEDED:
+            return None
+        return Obstacle(step, identity, Unhealthy("the hook ended with an error", has_failed=True))
+
+    async def _start(self, identity: Identity, run: str) -> Unhealthy:
+        wanted, live = self._facts.wanted[identity], self._live.get(identity)
+        if live and not is_to_end(live["spec"]):
+            return Unhealthy("a workload that is no Job has the hook's name: rename one of them", has_failed=True)
+        if live and not await self._cluster.remove(identity, live["metadata"]["uid"]):
+            return Unhealthy("the hook's last run is being deleted")
+        await self._cluster.apply(
+            as_applied(hooks.for_run(wanted.obj, run), self._facts.uid, identity), written_as=wanted.written_as
+        )
+        return Unhealthy("the hook has started")
+
+    async def _record(self) -> None:
+        if self._progress:
+            await self._report.progressed(msgspec.to_builtins(list(self._progress.values())))
+
+
+def _key(step: StepName, identity: Identity) -> str:
+    return f"{SyncPhase(step.phase).name}/{identity[2]}"
+
+
+def _worst(obstacles: Sequence[Obstacle | None]) -> Obstacle | None:
+    return max(filter(None, obstacles), key=lambda obstacle: obstacle.ailment.has_failed, default=None)

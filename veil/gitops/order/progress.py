@@ -1,0 +1,42 @@
+"""Keeps how far each unit has got, in the part of the status that is anchored. Pure.
+
+An event is a change of a unit: of its chart or values, or else of its objects. A hook runs once for each. Its outcome is
+recorded before the hook is deleted and before the next step begins, so the node that acts next does not repeat it.
+"""
+
+import msgspec
+from msgspec.structs import replace
+
+from veil.gitops.order.hooks import FAILED
+from veil.types import Obj
+
+
+class UnitProgress(msgspec.Struct, kw_only=True, rename="camel"):
+    """Holds the newest event of one unit."""
+
+    name: str
+    revision: str = ""
+    attempt: int = 0
+    """Counts events and retries, so that a revert is an event of its own."""
+    failed_commit: str = ""
+    """A hook failed under this commit. Any other commit tries again."""
+    installed: bool = False
+    done: bool = False
+    hooks: dict[str, str] = {}
+    """Holds the outcomes, by phase and name."""
+
+
+def recorded(source: Obj) -> dict[str, UnitProgress]:
+    """Returns what the status has, by unit."""
+    units = msgspec.convert((source.get("status") or {}).get("units") or [], list[UnitProgress])
+    return {progress.name: progress for progress in units}
+
+
+def continued(before: UnitProgress, revision: str, commit: str) -> UnitProgress:
+    """Returns where a unit stands whose ``commit`` has this ``revision``."""
+    if revision != before.revision:
+        return UnitProgress(name=before.name, revision=revision, attempt=before.attempt + 1, installed=before.installed)
+    if before.failed_commit in ("", commit):
+        return before
+    succeeded = {hook: outcome for hook, outcome in before.hooks.items() if outcome != FAILED}
+    return replace(before, attempt=before.attempt + 1, failed_commit="", hooks=succeeded)
