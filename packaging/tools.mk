@@ -5,6 +5,7 @@ CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-c
 CONDA_kustomize := kustomize=5.8.1
 CONDA_minio := minio-server=2025.01.20.14.49.07
 CONDA_restic := restic=0.18.1
+CONDA_sops := go-sops=3.13.1
 CONDA_stern := stern=1.34.0
 DEB_apparmor_parser := apparmor
 DEB_dockerd := docker.io
@@ -43,7 +44,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes $(foreach one,cosign kustomize minio restic stern,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }

@@ -5,6 +5,7 @@
     VeilError
     ├── InvalidInput          exit 1   what the user gave is wrong: says what, where, what to do
     │   ├── ManifestInvalid            one or more field errors of a manifest
+    │   │   └── RenderFailed           the same, where a chart, a base or a stored object has a part in it
     │   ├── ConfigInvalid              a VEIL_* setting or a command line
     │   └── LimitExceeded              a named limit
     ├── Refused               exit 1   understood, and not done
@@ -114,6 +115,12 @@ class ManifestInvalid(InvalidInput):
     def __init__(self, errors: list[FieldError], *, hint: str = "") -> None:
         super().__init__("\n".join(str(error) for error in errors), hint=hint)
         self.errors = errors
+
+
+class RenderFailed(ManifestInvalid):
+    """A commit that depends on something outside of it cannot be rendered. That may change without a new commit."""
+
+    retryable = True
 
 
 class ConfigInvalid(InvalidInput):

@@ -31,6 +31,7 @@ _CLIENTS = _fetched("clients", "clients")
 _COSIGN = _fetched("cosign", "cosign/bin/cosign")
 _KUBERNETES = _fetched("kubernetes", "kubernetes")
 _KUSTOMIZE = _fetched("kustomize", "kustomize/bin/kustomize")
+_SOPS = _fetched("sops", "sops/bin/sops")
 _MINIO = _fetched("minio", "minio/bin/minio")
 _OIDC = _fetched("oidc", "oidc")
 _RESTIC = _fetched("restic", "restic/bin/restic")
@@ -111,7 +112,7 @@ REST = (
     _integration("agent", workers=_several(3), slow=("test_kill_orders.py",)),
     _integration("cli", workers=_several(2), slow=("test_how_to_govern_together.py",)),
     _integration("mesh", workers=_several(2)),
-    _integration("gitops", _KUSTOMIZE, workers=_several(3), slow=("test_large.py",)),
+    _integration("gitops", _KUSTOMIZE, _CLIENTS, _SOPS, workers=_several(3), slow=("test_large.py",)),
     _integration("signin", _CLIENTS, _OIDC),
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("services", workers=_several(3)),
@@ -124,7 +125,7 @@ REST = (
     Part(
         name="e2e",
         tests=("tests/e2e", "tests/organisations/test_members.py"),
-        tools=(_COSIGN, _CLIENTS, _BROWSER, _OIDC),
+        tools=(_COSIGN, _KUSTOMIZE, _SOPS, _CLIENTS, _BROWSER, _OIDC),
         has_cluster=True,
     ),
     Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),

@@ -36,7 +36,7 @@ def test_the_drawing() -> None:
 def test_every_error(kind: type[VeilError]) -> None:
     assert kind.exit_code in (1, 2, 3)
     assert kind.__doc__
-    if kind is ManifestInvalid:
+    if issubclass(kind, ManifestInvalid):
         return
     error = kind("what, where", hint="what to do")
     assert (error.message, error.hint, error.reason, str(error)) == ("what, where", "what to do", kind.__name__, "what, where")

@@ -9,8 +9,8 @@ import re
 from collections.abc import Sequence
 
 from veil.backups.failures import BackupFailed, BackupReason
-from veil.backups.jail import EXIT_UNCONFINED
 from veil.backups.repositories import ClaimRepository, S3Place
+from veil.confinement.jail import EXIT_UNCONFINED
 from veil.printable import printable
 
 QUOTED_MAX = 240

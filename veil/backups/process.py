@@ -17,10 +17,10 @@ from typing import Any
 import psutil
 
 from veil import subprocesses
-from veil.backups import jail
 from veil.backups.diagnosis import RETRYING, is_hopeless
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import RepositoryRelay
+from veil.confinement import jail
 
 WATCH_PERIOD_S = 0.2
 """How often the limits are checked."""
@@ -67,7 +67,7 @@ class ResticProcess:
         self._given_up = False
 
     async def run(self, plan: dict[str, Any]) -> ResticOutcome:
-        """Returns when restic and all that it started have ended, also if it raises. ``plan``: see :mod:`veil.backups.jail`."""
+        """Returns when restic and all that it started have ended, also if it raises. ``plan``: :mod:`veil.confinement.jail`."""
         ours, theirs = socket.socketpair()
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(ours)

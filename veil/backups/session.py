@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.backups import jail
 from veil.backups.diagnosis import explained, is_absent
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import AUTHORITIES, CACHE, REPOSITORY, RESTIC, SSH, SSH_LOG, invocation
@@ -17,6 +16,7 @@ from veil.backups.repositories import ClaimRepository, FolderPlace, SftpPlace
 from veil.backups.snapshots import StoredBackup, read_snapshots
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.config import BackupSettings
+from veil.confinement import jail
 from veil.outbound.hosts import Hosts
 
 CACHE_MAX_BYTES = 2 << 30

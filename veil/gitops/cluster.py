@@ -9,10 +9,13 @@ from veil.errors import NotFound, VeilError
 from veil.gitops.owned_fields import SYNC
 from veil.gitops.owner import Identity
 from veil.manifest.schemas import ANCHORED_KINDS, identity_of
+from veil.manifest.withheld import WITHHELD, withheld_from
 from veil.types import Obj
 
 AT_ONCE = 16
 """How many requests are under way for one source at most."""
+
+CONTENT_KINDS = ("ConfigMap", "Secret")
 
 T = TypeVar("T")
 
@@ -42,6 +45,17 @@ class SyncApi(Protocol):
 def resource_of(kind: str) -> Resource:
     """Returns the resource of a kind that users write."""
     return next(resource for resource in RESOURCES if (resource.group, resource.kind) == (GROUP, kind))
+
+
+def stored_specs(listed: Mapping[str, Iterable[Obj]]) -> dict[str, Obj]:
+    """Returns the specs of objects by ``KIND/NAME``. One that this node cannot read is marked: it must not pass for empty."""
+    specs = {}
+    for kind, objects in listed.items():
+        for obj in objects:
+            specs[f"{kind}/{obj['metadata']['name']}"] = (
+                {WITHHELD: True} if "spec" in withheld_from(obj) else obj.get("spec") or {}
+            )
+    return specs
 
 
 class ObjectLookup(Protocol):
@@ -78,6 +92,10 @@ class Cluster:
         ]
         listed = await asyncio.gather(*(self.listed(*one) for one in wanted))
         return {identity_of(obj): obj for items in listed for obj in items}
+
+    async def contents(self, namespace: str) -> dict[str, Obj]:
+        """Returns what :func:`stored_specs` does, for one namespace."""
+        return stored_specs({kind: await self.listed(resource_of(kind), namespace) for kind in CONTENT_KINDS})
 
     async def listed(self, resource: Resource, namespace: str) -> list[Obj]:
         """Returns the objects of one kind. An API that does not serve a kind has none of it."""

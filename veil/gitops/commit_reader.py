@@ -3,20 +3,25 @@
 What was read is kept for each source, since most intervals find the same commit.
 """
 
-from collections.abc import Sequence
+import asyncio
+import math
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.gitops.build.random_values import without_random
 from veil.gitops.build.units import SyncUnit
 from veil.gitops.cluster import Cluster
 from veil.gitops.editors import sent_by, syncs_as_editor
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
+from veil.gitops.render.secrecy import remark_without, without_secrets
 from veil.gitops.status import digest_of, inventory_of, named
 from veil.manifest.fates.verdicts import Judged, rulings
 from veil.manifest.git_sources import masked
 from veil.manifest.schemas import identity_of, is_namespaced
+from veil.manifest.validation.pod_security import ENFORCE, PRIVILEGED
 from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"
@@ -53,13 +58,25 @@ class NamedCommit(Protocol):
 
 
 class CommitContents(Protocol):
-    """Holds what a commit describes."""
+    """Holds what a commit describes (:class:`veil.gitops.fetch.fetchd.FetchAnswer`)."""
 
     @property
     def objects(self) -> Sequence[Described]: ...
 
     @property
     def units(self) -> Sequence[SyncUnit]: ...
+
+    @property
+    def warnings(self) -> Sequence[FieldError]: ...
+
+    @property
+    def secrets(self) -> Collection[str]: ...
+
+    @property
+    def fresh_s(self) -> float | None: ...
+
+    @property
+    def wants_stored(self) -> bool: ...
 
     @property
     def left_out(self) -> Sequence[str]:
@@ -85,7 +102,9 @@ class Git(Protocol[R]):
         """Asks the server which commit the source's ref names."""
         ...
 
-    async def read(self, source: Obj, resolved: R, *, applied: str = "") -> CommitContents:
+    async def read(
+        self, source: Obj, resolved: R, *, applied: str = "", stored: Mapping[str, Obj] | None = None
+    ) -> CommitContents:
         """Returns what exactly this commit describes. ``applied``: the commit that runs."""
         ...
 
@@ -103,6 +122,9 @@ class ReadCommit:
     """How many files and folders were left out."""
     history_rewritten: bool
     warnings: Sequence[FieldError]
+    secrets: Collection[str]
+    expires_s: float
+    """When charts, bases and stored objects are read again, by the event loop's clock."""
 
 
 class CommitReader(Generic[R]):
@@ -123,25 +145,34 @@ class CommitReader(Generic[R]):
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
         """Returns what the commit describes. Raises ManifestInvalid."""
         uid, reading = source["metadata"]["uid"], _kept_as(source)
-        known = self._commits.get(uid)
-        if known is not None and (known.commit, known.reading) == (resolved.commit, reading):
+        known, now_s = self._commits.get(uid), asyncio.get_running_loop().time()
+        if known is not None and (known.commit, known.reading) == (resolved.commit, reading) and now_s < known.expires_s:
             return known
         if (broken := self._broken.get(uid)) and broken[:2] == (resolved.commit, reading):
             raise broken[2]
         applied = (source.get("status") or {}).get("lastAppliedCommit", "")
         try:
-            contents = await self._git.read(source, resolved, applied=applied)
-            left_out, warnings = _ruled(source, resolved.commit, contents.objects)
+            contents = await self._contents(source, resolved, applied)
         except ManifestInvalid as error:
-            self._broken[uid] = resolved.commit, reading, error
+            if not error.retryable:
+                self._broken[uid] = resolved.commit, reading, error
             raise
+        try:
+            described, remarks = _without_own_namespace(contents.objects, source["metadata"]["namespace"])
+            left_out, warnings = _ruled(source, resolved.commit, described)
+            by_identity = _by_identity(described, source["metadata"]["namespace"])
+        except ManifestInvalid as error:
+            refusal = ManifestInvalid([remark_without(cause, contents.secrets) for cause in error.errors], hint=error.hint)
+            if contents.fresh_s is None:
+                self._broken[uid] = resolved.commit, reading, refusal
+            raise refusal from None
         objects = {}
-        for identity, (obj, given) in _by_identity(contents.objects, source["metadata"]["namespace"]).items():
+        for identity, (obj, given) in by_identity.items():
             sent = sent_by(source, obj)
             objects[identity] = DescribedObject(
                 sent,
                 sent,
-                _digest(sent),
+                _digest(without_random(sent, given.random), source),
                 given.written_as,
                 identity in left_out,
                 given.file,
@@ -156,10 +187,24 @@ class CommitReader(Generic[R]):
             units=contents.units,
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,
-            warnings=warnings,
+            warnings=[*warnings, *contents.warnings, *remarks],
+            secrets=contents.secrets,
+            expires_s=math.inf if contents.fresh_s is None else now_s + contents.fresh_s,
         )
         self._commits[uid] = known
         return known
+
+    def concealed(self, uid: str, message: str) -> str:
+        """Returns a message about a source without the secrets of its commit."""
+        return without_secrets(message, self._commits[uid].secrets) if uid in self._commits else message
+
+    async def _contents(self, source: Obj, resolved: R, applied: str = "") -> CommitContents:
+        """The child process gets the namespace's Secrets only if a file of Flux asks for one."""
+        contents = await self._git.read(source, resolved, applied=applied)
+        if not contents.wants_stored:
+            return contents
+        stored = await self._cluster.contents(source["metadata"]["namespace"])
+        return await self._git.read(source, resolved, applied=applied, stored=stored)
 
     async def neighbour(self, other: Obj, source: Obj, resolved: R | None) -> frozenset[Identity]:
         """Returns what ``other`` describes, for ``source``.
@@ -173,11 +218,12 @@ class CommitReader(Generic[R]):
         elif resolved is None or any(other["spec"].get(key) != source["spec"].get(key) for key in ("url", "ref")):
             return frozenset(inventory_of(other))
         else:
-            other = {**other, "spec": {**other["spec"], "credentials": source["spec"].get("credentials") or {}}}
+            key = {"ageKey": (other["spec"].get("credentials") or {}).get("ageKey")}
+            other = {**other, "spec": {**other["spec"], "credentials": (source["spec"].get("credentials") or {}) | key}}
         known = self._commits.get(other["metadata"]["uid"])
         if known is not None and (known.commit, known.reading) == (resolved.commit, _kept_as(other)):
             return frozenset(known.objects)
-        return frozenset(identity_of(_in_namespace(one.obj, where)) for one in (await self._git.read(other, resolved)).objects)
+        return frozenset(identity_of(_in_namespace(one.obj, where)) for one in (await self._contents(other, resolved)).objects)
 
 
 def read_as(source: Obj) -> str:
@@ -212,7 +258,27 @@ def _ruled(source: Obj, commit: str, objects: Sequence[Described]) -> tuple[set[
 
 def _kept_as(source: Obj) -> str:
     """A writer chooses its source's uid, and its server the commit's name. So a kept commit names repository and namespace."""
-    return digest_of([read_as(source), source["spec"].get("url"), source["metadata"]["namespace"], syncs_as_editor(source)])
+    spec, metadata = source["spec"], source["metadata"]
+    anew = [(spec.get("credentials") or {}).get("ageKey"), (spec.get("request") or {}).get("at")]
+    return digest_of([read_as(source), spec.get("url"), metadata["namespace"], syncs_as_editor(source), anew])
+
+
+def _without_own_namespace(objects: Sequence[Described], namespace: str) -> tuple[list[Described], list[FieldError]]:
+    """Returns the other objects, and warnings. Raises ManifestInvalid for a Namespace that would narrow what is allowed."""
+    others, warnings = [], []
+    for given in objects:
+        if identity_of(given.obj) != ("Namespace", "", namespace):
+            others.append(given)
+            continue
+        labels = given.obj["metadata"].get("labels") or {}
+        remark = FieldError(
+            "", f"a sync does not change Namespace {namespace}: apply it with `veil apply`", given.file, given.line
+        )
+        if given.obj.get("spec") or labels.get(ENFORCE, PRIVILEGED) != PRIVILEGED:
+            raise ManifestInvalid([remark], hint="take its spec and its level of Pod Security out of the repository")
+        if labels or given.obj["metadata"].get("annotations"):
+            warnings.append(remark)
+    return others, warnings
 
 
 def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity, tuple[Obj, Described]]:
@@ -229,6 +295,7 @@ def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity,
         identity = identity_of(obj)
         if identity[1] != namespace:
             message = f"{named(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
+            message += ", so follow this file from a GitSource there, or change its namespace"
             errors.append(FieldError("", message, one.file, one.line))
         if known := found.get(identity):
             first = known[1]
@@ -247,6 +314,8 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
     return {**obj, "metadata": metadata}
 
 
-def _digest(obj: Obj) -> str:
-    """The status shows this digest, and readers could test guesses against it. So it covers no secret."""
-    return digest_of(obj["metadata"] if obj["kind"] == "Secret" else masked(obj))
+def _digest(obj: Obj, source: Obj) -> str:
+    """The status shows this digest, and readers could test guesses on it. So it has no Secret's data, and the key as salt."""
+    covered = obj["metadata"] if obj["kind"] == "Secret" else masked(obj)
+    key = (source["spec"].get("credentials") or {}).get("ageKey")
+    return digest_of([key, covered] if key else covered)

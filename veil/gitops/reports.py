@@ -128,7 +128,7 @@ class SyncReport:
         if done.left_alone:
             message += f"; left alone because of their marks: {listed(done.left_alone)}"
         if done.warnings:
-            message += f"; warnings: {len(done.warnings)}, see the events or `veil apply -k FOLDER --dry-run=client`"
+            message += f"; warnings: {len(done.warnings)}, see the events"
         if await self._write(changes, SyncState(True, "Applied", message)):
             for warning in done.warnings[:WARNINGS_MAX]:
                 await self._note("MarksIgnored", str(warning), warning=True)

@@ -9,6 +9,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Generic, NamedTuple
 
 from veil.client.kinds import AUTOSCALERS, GITSOURCES
@@ -22,11 +23,14 @@ from veil.errors import (
     VeilError,
 )
 from veil.gitops.autoscaled import overruled, with_counts
+from veil.gitops.build.random_values import with_stored_draws
 from veil.gitops.cluster import Cluster, SyncApi, together
 from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as
-from veil.gitops.order.advance import Obstacle, SyncPass
+from veil.gitops.order.advance import SyncObstacle, SyncPass
+from veil.gitops.order.progress import suspended_objects
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
+from veil.gitops.render.secrecy import concealed_change, without_secrets
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
 from veil.gitops.trials import Trials
@@ -73,12 +77,15 @@ class Syncer(Generic[R]):
         self._trials: dict[str, Trials] = {}
         self._waiting: dict[str, tuple[object, float]] = {}
         """Holds what each source waits for, and since when."""
+        self._written: dict[str, set[Identity]] = {}
+        """Holds what this node has written for each source since its last whole sync."""
 
     def forget(self, uid: str) -> None:
         """Drops what was read for a source that is gone."""
         self._reader.forget(uid)
         self._trials.pop(uid, None)
         self._waiting.pop(uid, None)
+        self._written.pop(uid, None)
 
     async def sync(self, source: Obj) -> SyncOutcome:
         """Brings the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
@@ -95,11 +102,12 @@ class Syncer(Generic[R]):
         _require_valid(source)
         resolved = await self._git.resolve(source)
         described = await self._reader.read(source, resolved)
-        facts, step = await self._plan(source, described.objects, resolved, is_new=is_new_commit(source, resolved.commit))
+        facts, step = await self._plan(source, described, resolved, is_new=is_new_commit(source, resolved.commit))
         changes: dict[Identity, tuple[Obj | None, Obj | None]] = {
             identity: (facts.live.get(identity), facts.wanted[identity].shown) for identity in step.drifted
         }
         changes |= {identity: (facts.live[identity], None) for identity in step.remove}
+        changes = {identity: concealed_change(*change, described.secrets) for identity, change in changes.items()}
         return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
 
     async def remove_all(self, source: Obj) -> None:
@@ -107,7 +115,7 @@ class Syncer(Generic[R]):
 
         Raises RemovalFailed, RemovalWaits.
         """
-        _, step = await self._plan(source, {})
+        _, step = await self._plan(source, None)
         remove, waiting = (
             {one: uid for one, uid in part.items() if one not in step.guarded} for part in (step.remove, step.waiting)
         )
@@ -122,7 +130,7 @@ class Syncer(Generic[R]):
             await report.attempted(commit)
         is_new = is_new_commit(source, commit)
         described = await self._reader.read(source, resolved)
-        facts, step = await self._plan(source, described.objects, resolved, is_new=is_new)
+        facts, step = await self._plan(source, described, resolved, is_new=is_new)
         if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
             reasons = "".join(f"; {named(identity)}: {why}" for identity, why in step.guarded.items())
             raise PruneNeedsConfirmation(
@@ -140,6 +148,7 @@ class Syncer(Generic[R]):
 
         async def write(changed: Sequence[Identity]) -> dict[Identity, Obj]:
             written = await self._apply(facts, step, changed)
+            self._written.setdefault(facts.uid, set()).update(written)
             inventory.update({identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()})
             return written
 
@@ -150,6 +159,7 @@ class Syncer(Generic[R]):
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
         digests = {identity: wanted.digest for identity, wanted in described.objects.items()}
         digests |= {identity: digest for identity, digest in digests_of(source).items() if identity in step.left_alone}
+        all_written = sorted(self._written.pop(facts.uid, ()))
         await report.synced(
             Synced(
                 commit=commit,
@@ -157,7 +167,7 @@ class Syncer(Generic[R]):
                 is_new=is_new,
                 read_as=read_as(source),
                 rewritten=before if described.history_rewritten and commit != before else "",
-                written=tuple(identity_of(obj) for obj in (*step.create, *step.change)) if is_new else step.drifted,
+                written=all_written if is_new else step.drifted,
                 removed=tuple(step.remove),
                 handed_over=step.handed_over,
                 kept=step.kept,
@@ -172,7 +182,7 @@ class Syncer(Generic[R]):
         )
         return None
 
-    async def _wait(self, uid: str, described: ReadCommit, obstacle: Obstacle, report: SyncReport) -> float:
+    async def _wait(self, uid: str, described: ReadCommit, obstacle: SyncObstacle, report: SyncReport) -> float:
         """Returns when to look again. Raises StepFailed. An overdue step that gets healthy later still lets the sync go on."""
         awaited, now_s = (described.commit, obstacle.step), asyncio.get_running_loop().time()
         if uid not in self._waiting or self._waiting[uid][0] != awaited:
@@ -180,7 +190,7 @@ class Syncer(Generic[R]):
         waited_s = now_s - self._waiting[uid][1]
         timeout_s = next(unit.timeout_s for unit in described.units if unit.name == obstacle.step.unit)
         where = f"commit {described.commit[:SHORT_DIGITS]}, {obstacle.step}: {named(obstacle.identity)}"
-        why = obstacle.ailment.why
+        why = without_secrets(obstacle.ailment.why, described.secrets)
         if obstacle.ailment.has_failed or waited_s > timeout_s:
             state = "has failed" if obstacle.ailment.has_failed else f"is not healthy after {timeout_s:g} s"
             raise StepFailed(f"{where} {state}: {why}", hint="later steps are not applied: push a correction or a revert")
@@ -190,10 +200,11 @@ class Syncer(Generic[R]):
     # reading
 
     async def _plan(
-        self, source: Obj, wanted: Mapping[Identity, DescribedObject], resolved: R | None = None, *, is_new: bool = True
+        self, source: Obj, described: ReadCommit | None, resolved: R | None = None, *, is_new: bool = True
     ) -> tuple[Facts, SyncPlan]:
         """Sources that this node cannot read yet count as others that cannot be read."""
         metadata, inventory = metadata_of(source), inventory_of(source)
+        wanted = dict(described.objects) if described else {}
         live, readable = await self._live(source, (*wanted, *inventory))
         there = [obj for (kind, where, _), obj in live.items() if (kind, where) == (GITSOURCES.kind, metadata["namespace"])]
         others = {
@@ -201,7 +212,13 @@ class Syncer(Generic[R]):
             for obj in there
             if obj["metadata"]["uid"] != metadata["uid"] and not obj["metadata"].get("deletionTimestamp")
         }
-        trials = self._trials.setdefault(metadata["uid"], Trials(self._cluster, metadata["uid"]))
+        for identity in suspended_objects(source, described.units if described else ()) & live.keys():
+            wanted.setdefault(identity, DescribedObject(live[identity], live[identity], is_left_out=True))
+        drawn = with_stored_draws(wanted, live)
+        wanted = {**wanted, **{identity: wanted[identity]._replace(obj=obj) for identity, obj in drawn.items()}}
+        trials = self._trials.setdefault(
+            metadata["uid"], Trials(self._cluster, metadata["uid"], partial(self._reader.concealed, metadata["uid"]))
+        )
         facts = Facts(
             uid=metadata["uid"],
             wanted=await trials.tried(with_counts(wanted, live, inventory), live, is_new=is_new),

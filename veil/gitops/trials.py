@@ -3,7 +3,7 @@
 An answer counts until the commit or the stored object changes, so most syncs ask nothing.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from veil.client.kinds import GITSOURCES
 from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
@@ -20,9 +20,10 @@ from veil.types import Obj
 
 
 class Trials:
-    """Tries and writes the objects of the source with ``uid``."""
+    """Tries and writes the objects of the source with ``uid``. ``conceal`` takes its secrets out of the API's refusals."""
 
-    def __init__(self, cluster: Cluster, uid: str) -> None:
+    def __init__(self, cluster: Cluster, uid: str, conceal: Callable[[str], str]) -> None:
+        self._conceal = conceal
         self._cluster = cluster
         self._uid = uid
         self._answers: dict[Identity, tuple[str, Obj]] = {}
@@ -49,9 +50,18 @@ class Trials:
 
     async def write(self, identity: Identity, described: DescribedObject) -> Obj:
         """Applies the object, and returns it as it is stored."""
-        stored = await self._cluster.apply(as_applied(described.obj, self._uid, identity), written_as=described.written_as)
+        stored = await self._apply(as_applied(described.obj, self._uid, identity), written_as=described.written_as)
         self._answers[identity] = _question(described, stored), stored
         return stored
+
+    async def _apply(self, obj: Obj, *, written_as: str, dry_run: bool = False) -> Obj:
+        try:
+            return await self._cluster.apply(obj, written_as=written_as, dry_run=dry_run)
+        except VeilError as error:
+            error.message, error.hint = self._conceal(error.message), self._conceal(error.hint)
+            if isinstance(error, ManifestInvalid):
+                error.errors = [cause._replace(message=self._conceal(cause.message)) for cause in error.errors]
+            raise
 
     async def _try(self, identity: Identity, described: DescribedObject, live: Obj | None) -> Obj:
         if described.is_left_out or is_left_alone(described.obj, live):
@@ -62,7 +72,7 @@ class Trials:
         question = _question(described, live)
         if identity not in self._answers or self._answers[identity][0] != question:
             sent = as_applied(described.obj, self._uid, identity)
-            answer = await self._cluster.apply(sent, written_as=described.written_as, dry_run=True)
+            answer = await self._apply(sent, written_as=described.written_as, dry_run=True)
             self._answers[identity] = question, _as_listed(answer, sent, live)
         return self._answers[identity][1]
 

@@ -78,9 +78,11 @@ def broken_source(spec: dict[str, Any]) -> Iterator[tuple[Path, str]]:
 def _credentials(given: dict[str, str], scheme: str) -> Iterator[tuple[Path, str]]:
     path = ("spec", "credentials")
     for name in given:
-        if name not in _BELONGS[scheme]:
+        if name not in (*_BELONGS[scheme], "ageKey"):
             known = ", ".join(_BELONGS[scheme]) or "none"
             yield (*path, name), f"does not apply to a URL with {scheme}://, which accepts {known}"
+    if given.get("ageKey", MASK) != MASK and "AGE-SECRET-KEY-" not in given["ageKey"]:
+        yield (*path, "ageKey"), "must hold a private key as age-keygen writes it, which begins with AGE-SECRET-KEY-"
     if "token" in given and "password" in given:
         yield (*path, "token"), "replaces a password: remove one of them"
     if "password" in given and "username" not in given:

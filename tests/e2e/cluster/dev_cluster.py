@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from tests.integration.gitops.real_programs import PROGRAMS
 from tests.slowness import SLOWDOWN
 
 ROOT = Path(__file__).parents[3]
@@ -51,7 +52,7 @@ class Cluster:
         """Run `veil`, with ``at`` against that node; with ``check`` a non-zero end fails the test with all that was printed."""
         config = Path(self.members[at]["directory"]) / "api" / "kubeconfig" if at else self.directory / "kubeconfig"
         environment = {**os.environ, "VEIL_KUBECONFIG": str(config), "NO_COLOR": "1", "PYTHONPATH": str(self.source)}
-        environment["PATH"] += f"{os.pathsep}{ROOT / '.setup' / 'cosign' / 'bin'}"
+        environment["PATH"] += f"{os.pathsep}{ROOT / '.setup' / 'cosign' / 'bin'}{os.pathsep}{PROGRAMS}"
         if at and self.namespace and arguments[0] in ("get", "logs") and "-n" not in arguments:
             arguments += ("-n", self.namespace)
         done = subprocess.run(
@@ -180,7 +181,10 @@ def new_cluster(*options: str) -> Iterator[Cluster]:
 def restart_node(cluster: Cluster, name: str) -> subprocess.Popen[bytes]:
     """Begins it, as a service manager does; the command itself ends once the node is ready."""
     return subprocess.Popen(
-        [sys.executable, "-m", "veil", "dev", "start", name, "--dir", str(cluster.directory)], cwd=ROOT, stderr=subprocess.DEVNULL
+        [sys.executable, "-m", "veil", "dev", "start", name, "--dir", str(cluster.directory)],
+        cwd=ROOT,
+        stderr=subprocess.DEVNULL,
+        env={**os.environ, "PATH": os.pathsep.join([os.environ["PATH"], PROGRAMS])},
     )
 
 

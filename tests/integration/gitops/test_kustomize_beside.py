@@ -1,4 +1,4 @@
-"""Folders of Kubernetes' own kinds, built with kustomize and with Veil: the objects are the same."""
+"""Folders of Kubernetes' own kinds, built with kustomize and by Veil with and without it: the objects are the same."""
 
 import subprocess
 from collections.abc import Iterable
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.integration.gitops.kustomize_folders import FOLDERS
-from veil.gitops.build.working_tree import build_folder
+from veil.gitops.fetch.working_tree import build_folder
 from veil.manifest.schemas import ANCHORED_KINDS, identity_of
 from veil.manifest.validation.validate import read
 
@@ -27,7 +27,9 @@ def by_identity(objects: Iterable[dict[str, Any]]) -> dict[tuple[str, str, str],
 
 
 @pytest.mark.parametrize("name", FOLDERS)
-def test_a_folder_has_the_objects_that_kustomize_makes_of_it(name: str, kustomize: str, tmp_path: Path) -> None:
+def test_a_folder_has_the_objects_that_kustomize_makes_of_it(
+    name: str, kustomize: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     folder = tmp_path / "live"
     folder.mkdir()
     for path, text in FOLDERS[name].items():
@@ -37,4 +39,6 @@ def test_a_folder_has_the_objects_that_kustomize_makes_of_it(name: str, kustomiz
     assert asked.returncode == 0, asked.stderr
     expected = by_identity(read(asked.stdout, kinds=ANCHORED_KINDS, left_out=[].append))
     assert expected
-    assert by_identity([one.obj for one in build_folder(folder, left_out=[].append)]) == expected
+    for path in ("", str(INSTALLED.parent)):
+        monkeypatch.setenv("PATH", path)
+        assert by_identity([one.obj for one in build_folder(folder, left_out=[].append)]) == expected

@@ -1,5 +1,6 @@
 """A sync heeds the marks of Helm, Argo CD and Flux, from the push through the child process to a node's API."""
 
+import base64
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -9,8 +10,10 @@ import yaml
 from tests.doubles.api import FakeNode, a_gitsource
 from tests.doubles.manifests import marked
 from tests.integration.gitops.git_servers import Work
+from tests.integration.gitops.real_programs import KEY, PATH, SECRET, encrypted, needs_programs
+from tests.unit.gitops.memory_commit import flux
 from veil.client.kinds import GITSOURCES, WORKLOADS
-from veil.gitops.cluster import Cluster
+from veil.gitops.cluster import Cluster, resource_of
 from veil.gitops.fetch.repositories import Repositories
 from veil.gitops.sync import Syncer
 from veil.types import Obj
@@ -100,3 +103,46 @@ async def test_an_object_that_is_only_created_comes_back_once_deleted(site: Site
     await site.people.delete(WORKLOADS, "web", "default")
     await site.sync()
     assert site.replicas() == {"web": 2}
+
+
+RANDOM = """{{ $password := randAlphaNum 16 }}
+apiVersion: v1
+kind: Secret
+metadata: {name: db}
+stringData: {password: "{{ $password }}", url: "{{ $password }}@HOST", token: "{{ .Values.data }}"}
+"""
+
+
+@needs_programs
+async def test_a_random_password_stays_and_a_decrypted_one_is_not_shown(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", PATH)
+    await site.people.patch(GITSOURCES, "shop", {"spec": {"credentials": {"ageKey": KEY}}}, "default")
+    site.work.text("Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}")
+    site.work.text("values.yaml", encrypted(f"data: {SECRET}"))
+    password = ""
+    for host in ("first", "second"):
+        site.work.text("templates/db.yaml", RANDOM.replace("HOST", host))
+        site.work.push()
+        source = await site.controllers.get(GITSOURCES, "shop", "default")
+        site.syncer.forget(source["metadata"]["uid"])
+        shown = repr(await site.syncer.preview(source))
+        assert "is applied" in await site.sync()
+        data = site.node.store.get("Secret", "default", "db")["spec"]["data"]
+        texts = {name: base64.b64decode(value).decode() for name, value in data.items()}
+        password = password or texts["password"]
+        assert texts == {"password": password, "url": f"{password}@{host}", "token": SECRET}
+        shown += repr([await site.people.get(GITSOURCES, "shop", "default"), site.node.store.list("Event")])
+        assert not [text for text in (KEY, *data.values(), *texts.values()) if text in shown]
+
+
+async def test_a_variable_of_the_namespace_counts_without_a_new_commit(site: Site) -> None:
+    own, variables = {"kind": "GitRepository", "name": "shop"}, {"substituteFrom": [{"kind": "ConfigMap", "name": "sizes"}]}
+    site.work.text(".app/web.yaml", yaml.safe_dump(web(77)).replace("77", "${COUNT}"))
+    site.work.text(".app/namespace.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: default}}")
+    site.push(yaml.safe_load(flux("Kustomization", "app", path=".app", sourceRef=own, postBuild=variables, interval="1ms")))
+    assert "ConfigMap sizes is neither" in await site.sync()
+    for count in (2, 3):
+        sizes = {"metadata": {"name": "sizes", "namespace": "default"}, "spec": {"data": {"COUNT": str(count)}}}
+        await site.people.apply(resource_of("ConfigMap"), sizes, manager="veil")
+        assert "is applied" in await site.sync()
+        assert site.replicas() == {"web": count}

@@ -57,7 +57,7 @@ async def proxy(https: HttpsServer, monkeypatch: pytest.MonkeyPatch) -> AsyncIte
 def source(https: HttpsServer, host: str) -> Obj:
     credentials = {"username": USER, "password": PASSWORD, "ca": https.ca}
     spec = {"url": f"https://{host}/shop.git", "ref": {"branch": "main"}, "credentials": credentials}
-    return {"metadata": {"namespace": "default"}, "spec": spec}
+    return {"metadata": {"name": "shop", "namespace": "default"}, "spec": spec}
 
 
 async def test_a_repository_behind_a_proxy(work: Work, https: HttpsServer, proxy: Proxy, tmp_path: Path) -> None:

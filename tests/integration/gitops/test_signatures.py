@@ -216,7 +216,11 @@ async def test_signed_versions_only_go_forward(work: Work, https: HttpsServer, s
     async def read(ref: dict[str, str], applied: str, **more: object) -> FetchAnswer:
         spec = {"url": https.remote().url, "ref": ref, "verify": {"keys": [ssh.public("ann")]}, **more}
         spec["credentials"] = {"username": USER, "password": PASSWORD, "ca": https.ca}
-        source = {"metadata": {"namespace": "default"}, "spec": spec, "status": {"lastAppliedRef": f"refs/tags/{applied}"}}
+        source = {
+            "metadata": {"name": "shop", "namespace": "default"},
+            "spec": spec,
+            "status": {"lastAppliedRef": f"refs/tags/{applied}"},
+        }
         return await repositories.read(source, await repositories.resolve(source), applied=commits["v1.1.0"])
 
     try:

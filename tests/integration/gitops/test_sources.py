@@ -15,7 +15,7 @@ from veil.types import Obj
 
 
 def a_source(spec: Obj) -> Obj:
-    return {"metadata": {"namespace": "default"}, "spec": spec}
+    return {"metadata": {"name": "shop", "namespace": "default"}, "spec": spec}
 
 
 async def test_a_repository_of_this_machine_needs_its_operators_word(work: Work, tmp_path: Path) -> None:

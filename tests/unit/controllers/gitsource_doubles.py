@@ -221,6 +221,10 @@ class Contents(NamedTuple):
     history_rewritten: bool
     left_out: list[str]
     units: list[SyncUnit]
+    warnings: tuple[()] = ()
+    secrets: tuple[()] = ()
+    fresh_s: None = None
+    wants_stored: bool = False
 
 
 class MemoryGit:

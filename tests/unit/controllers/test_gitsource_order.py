@@ -108,3 +108,13 @@ async def test_a_hook_deletes_no_server_of_its_name(world: World) -> None:
     world.api.put(workload("web", namespace="shop"))
     world.git.push(job("web", {ARGO_HOOK: "PreSync"}))
     assert (await synced(world), started(world), world.api.workloads()) == ("StepFailed", [], {"web"})
+
+
+async def test_a_suspended_unit_is_not_pruned(world: World) -> None:
+    world.git.units += [SyncUnit("db")]
+    world.git.push(workload("web"), db__db=workload("db"))
+    await synced(world)
+    for is_suspended, left in ((True, {"web", "db"}), (True, {"web", "db"}), (False, {"web"})):
+        world.git.units[1] = SyncUnit("db", is_suspended=is_suspended)
+        world.git.push(workload("web"))
+        assert (await synced(world), world.api.workloads()) == ("Applied", left)

@@ -1,12 +1,22 @@
 """A commit in memory, and manifests as their authors write them."""
 
-from collections.abc import Mapping
+import json
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
 
 from dulwich.index import commit_tree
 from dulwich.object_store import MemoryObjectStore
 from dulwich.objects import Blob
 
+from veil.errors import FieldError
+from veil.gitops.build.tree import Tree
 from veil.gitops.fetch.commits import CommitTree
+from veil.gitops.fetch.downloads import Downloads
+from veil.gitops.fetch.rendering import BuildScope, RenderedFolder, render
+from veil.gitops.render.programs import RenderPrograms
+from veil.manifest.validation.validate import GivenObject
+from veil.outbound.hosts import Hosts
 
 
 class Link(str):
@@ -38,9 +48,35 @@ class MemoryCommit(CommitTree):
         return super().read(path)
 
 
+def rendered(tree: Tree, path: str, **scope: Any) -> RenderedFolder:
+    """Renders as a node without kustomize, helm and sops does."""
+    return render(tree, BuildScope(path, **scope), Downloads(Hosts(), Path("/nonexistent")), RenderPrograms(search_path=""))
+
+
+def build(tree: Tree, path: str, *, needless: Callable[[FieldError], None] = lambda _: None, **scope: Any) -> list[GivenObject]:
+    folder = rendered(tree, path, **scope)
+    for remark in folder.needless:
+        needless(remark)
+    return folder.objects
+
+
+def left_out(tree: Tree, path: str, **scope: Any) -> list[str]:
+    return rendered(tree, path, **scope).unread
+
+
 def workload(name: str, *, metadata: str = "") -> str:
     """One valid Workload, in four lines."""
     return (
         f"apiVersion: veil.dev/v1alpha1\nkind: Workload\nmetadata: {{name: {name}{metadata}}}\n"
         'spec: {template: {containers: [{name: main, image: "veil.dev/busybox:1", command: [sleep, "999"]}]}}\n'
     )
+
+
+def config(name: str, **data: str) -> str:
+    return f"apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}'}}\ndata: {json.dumps(data)}\n"
+
+
+def flux(kind: str, name: str, **spec: Any) -> str:
+    """One of Flux's objects, in one line."""
+    group = {"Kustomization": "kustomize", "HelmRelease": "helm"}.get(kind, "source")
+    return json.dumps({"apiVersion": f"{group}.toolkit.fluxcd.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})

@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from veil.gitops.commit_reader import CommitReader
+from veil.gitops.fetch.fetchd import FetchAnswer
 from veil.types import Obj
 
 
@@ -16,7 +17,7 @@ def source(namespace: str = "shop", url: str = "https://git.example.org/private"
     ("second", "reads"), [(source(), 1), (source(url="https://git.example.org/own"), 2), (source("other"), 2)]
 )
 async def test_a_commit_is_kept_only_for_its_repository_and_namespace(second: Obj, reads: int) -> None:
-    git = Mock(read=AsyncMock(return_value=Mock(objects=(), left_out=())))
+    git = Mock(read=AsyncMock(return_value=FetchAnswer()))
     reader = CommitReader(git, Mock(read=AsyncMock(return_value={})))
     for one in (source(), second):
         await reader.read(one, Mock(commit="c" * 40))

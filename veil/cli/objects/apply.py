@@ -74,7 +74,7 @@ def apply(
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
     is_selected = matching(labels=selector)
     node = None if dry_run == "client" else connection
-    described = with_effect(given_objects(files, kustomize, recursive=recursive), node, namespace)
+    described = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
     described = [one for one in described if is_selected(one.obj)]
     given = to_apply(described, node, namespace)
     if dry_run == "client":

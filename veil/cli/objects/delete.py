@@ -86,7 +86,9 @@ def delete(
     with connection.client() as client:
         if files or kustomize:
             doomed, is_selected = [], matching(labels=selector)
-            described = with_effect(given_objects(files, kustomize, recursive=recursive, rules=False), connection, namespace)
+            described = with_effect(
+                given_objects(files, kustomize, connection, namespace, recursive=recursive, rules=False), connection, namespace
+            )
             for given in reversed(described):
                 metadata = in_namespace(given.obj, connection, namespace)["metadata"]
                 if is_selected(given.obj):

@@ -85,7 +85,7 @@ def diff(
     from veil.manifest.git_sources import masked
     from veil.manifest.validation.validate import default
 
-    given = with_effect(given_objects(files, kustomize, recursive=recursive), connection, namespace)
+    given = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), connection, namespace)
     given = to_apply(given, connection, namespace)
     objects = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
     made = {one.obj["metadata"]["name"] for one in objects if one.obj["kind"] == "Namespace"}

@@ -62,7 +62,7 @@ def fits(
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")
-    described = with_effect(given_objects(files, kustomize, recursive=recursive), None, namespace)
+    described = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), None, namespace)
     given = filter(matching(labels=selector), (one.obj for one in described))
     objects = [in_namespace(obj, connection, namespace) for obj in given]
     asked, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))

@@ -177,7 +177,15 @@ def manifest_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool, rules: bool = True) -> "list[GivenObject]":
+def given_objects(
+    files: Sequence[str],
+    kustomize: str | None,
+    connection: NodeConnection | None,
+    namespace: str,
+    *,
+    recursive: bool,
+    rules: bool = True,
+) -> "list[GivenObject]":
     """Returns the valid objects, namespaces first. Raises what :func:`load_manifests` raises."""
     if kustomize is None:
         if not files:
@@ -186,15 +194,43 @@ def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: boo
     if files or recursive:
         raise click.UsageError("-k builds one directory: it takes neither -f nor -R.")
     from veil.errors import ConfigInvalid, NotFound
-    from veil.gitops.build.working_tree import build_folder
+    from veil.gitops.fetch.working_tree import build_folder
 
     folder = Path(kustomize)
     if not folder.is_dir():
         raise ConfigInvalid(f"{kustomize} is not a directory", hint="name the directory that has the kustomization.yaml")
+    where = connection.namespace(namespace) if connection else namespace
     try:
-        objects = build_folder(folder, left_out=print_warning)
+        objects = build_folder(
+            folder, left_out=print_warning, namespace=where, stored=lambda: _stored_contents(connection, where)
+        )
     except NotFound as error:
         raise ConfigInvalid(error.message) from None
     if not objects:
         raise ConfigInvalid(f"{kustomize}: no object in it")
-    return objects
+    return _with_stored_draws(objects, connection, where) if connection and any(given.random for given in objects) else objects
+
+
+def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict[str, Obj]":
+    from veil.gitops.cluster import CONTENT_KINDS, resource_of, stored_specs
+
+    if connection is None:
+        return {}
+    with connection.client() as client:
+        return stored_specs({kind: client.list(resource_of(kind), namespace)["items"] for kind in CONTENT_KINDS})
+
+
+def _with_stored_draws(objects: "list[GivenObject]", connection: NodeConnection, namespace: str) -> "list[GivenObject]":
+    """Returns the objects with the random passwords that are in use."""
+    from veil.client.kinds import of_object
+    from veil.gitops.build.random_values import with_stored_draws
+    from veil.manifest.schemas import identity_of
+
+    drawn, live = {identity_of(given.obj): given for given in objects if given.random}, {}
+    with connection.client() as client:
+        for identity, given in drawn.items():
+            live[identity] = (
+                client.find(of_object(given.obj), identity[2], given.obj["metadata"].get("namespace") or namespace) or {}
+            )
+    kept = with_stored_draws(drawn, live)
+    return [given._replace(obj=kept.get(identity_of(given.obj), given.obj)) for given in objects]

@@ -1,5 +1,6 @@
 """Reads a commit for a build: through links, within limits, each file once."""
 
+from collections.abc import Callable
 from posixpath import join, normpath
 
 from veil.errors import InvalidInput, LimitExceeded, NotFound
@@ -17,13 +18,18 @@ BYTES_MAX = 128 * 1024 * 1024
 class CommitFiles:
     """Reads the files of one commit. Paths that are given out have no link in them."""
 
-    def __init__(self, tree: Tree) -> None:
+    def __init__(self, tree: Tree, decrypt: Callable[[str, bytes], bytes]) -> None:
+        self._decrypt = decrypt
         self._tree = tree
         self._folders: dict[str, dict[str, EntryKind]] = {}
         self._texts: dict[str, bytes] = {}
         self._parsed: dict[str, list[Located]] = {}
         self._bytes = 0
         self._used = 0
+
+    def beside(self, tree: Tree) -> "CommitFiles":
+        """Returns the files of another commit, which the same keys open."""
+        return CommitFiles(tree, self._decrypt)
 
     def folder(self, path: str) -> dict[str, EntryKind]:
         """Returns what is in a folder, by name and in its order."""
@@ -54,6 +60,10 @@ class CommitFiles:
         return ""
 
     def text(self, path: str) -> bytes:
+        """Returns what :meth:`raw` does, decrypted."""
+        return self._decrypt(path, self.raw(path))
+
+    def raw(self, path: str) -> bytes:
         """Returns a file's contents. Raises ManifestInvalid for one that was not fetched, and LimitExceeded."""
         self.count(path)
         if path not in self._texts:

@@ -152,7 +152,7 @@ class _Generator:
         path, kind = self._kustomization.find(self._files, name)
         if kind is not EntryKind.FILE:
             raise InvalidInput(f"{name} is a folder: name its files")
-        return self._files.text(path)
+        return self._files.text(path) if self._kind == "Secret" else self._files.raw(path)
 
 
 def _variables(content: bytes, name: str) -> Iterator[tuple[str, str]]:

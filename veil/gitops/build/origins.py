@@ -1,6 +1,6 @@
 """Tracks an object through kustomizations: its value, and the file and line that each part of it comes from."""
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Self
 
@@ -42,6 +42,10 @@ class BuiltObject(Located):
     """Holds the kustomizations that it went through, by their numbers in this build, the last one first."""
     has_digest: bool = False
     """True if its name will say what is in it."""
+    twin: Any = None
+    """Holds the value that a chart gave the second time, if that differs."""
+    unit: str = ""
+    is_suspended: bool = False
 
     @classmethod
     def of(cls, located: Located) -> Self:
@@ -58,6 +62,10 @@ class BuiltObject(Located):
     @property
     def begins(self) -> Origin:
         return Origin(self.file, self.line_of(()))
+
+    def each_draw(self, change: Callable[[Any], Any]) -> "BuiltObject":
+        """Returns the object with its value and its twin changed alike."""
+        return replace(self, value=change(self.value), twin=self.twin and change(self.twin))
 
     def origin(self, path: Path) -> Origin:
         """Returns where the part at ``path`` is written, or the nearest thing around it."""

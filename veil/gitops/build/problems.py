@@ -20,6 +20,10 @@ class Problems:
     def add(self, error: FieldError) -> None:
         self._errors.append(error)
 
+    def extend(self, others: "Problems", hint: str = "") -> None:
+        self._errors += others._errors
+        self._hints |= others._hints | {hint: None}
+
     @contextmanager
     def collected(self, located: Located, path: Path = ()) -> Iterator[None]:
         """Keeps what is raised inside. What has no place of its own gets that of ``path`` in ``located``."""

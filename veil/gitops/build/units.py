@@ -21,3 +21,4 @@ class SyncUnit(NamedTuple):
     is_awaited: bool = False
     """True if the sync waits for its health although nothing depends on it."""
     timeout_s: float = TIMEOUT_DEFAULT_S
+    is_suspended: bool = False

@@ -15,9 +15,10 @@ from veil.child import OUTSIDE, environment
 from veil.errors import FetchTimeout, GitUnavailable, VeilError
 from veil.gitops.fetch import fetchd
 from veil.gitops.fetch.address import Remote
-from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchAnswer, FetchLimits, FetchRequest
+from veil.gitops.fetch.fetchd import AppliedCommit, FetchAnswer, FetchLimits, FetchRequest
 from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import ResolvedRef
+from veil.gitops.fetch.rendering import BuildScope
 from veil.gitops.fetch.scratch import scratch
 from veil.gitops.fetch.signatures import Policy
 
@@ -80,14 +81,14 @@ async def _ask(request: FetchRequest) -> FetchAnswer:
     except TimeoutError:
         raise FetchTimeout(
             f"{request.remote.host} did not give the commit {request.resolved.commit[:12]} in {deadline_s:.0f} s",
-            hint="Veil tries again",
+            hint="Veil tries again; raise spec.timeout if its charts and bases need longer",
         ) from None
     finally:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)  # ssh too
         await process.wait()
     if words := redacted(said.decode(errors="replace"), request.remote.credentials).strip():
-        log.debug("fetching from %s: %s", request.remote.host, words[-SAID_MAX_CHARS:])
+        log.info("fetching from %s: %s", request.remote.host, words[-SAID_MAX_CHARS:])
     try:
         return msgspec.json.decode(data, type=FetchAnswer)
     except msgspec.DecodeError:

@@ -9,7 +9,6 @@ import errno
 import resource
 import signal
 import sys
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -24,33 +23,27 @@ from veil.errors import (
     LimitExceeded,
     ManifestInvalid,
     RefNotFound,
+    RenderFailed,
     RewriteNeedsConfirmation,
     StorageUnavailable,
     VeilError,
 )
-from veil.gitops.build.objects import build, left_out
-from veil.gitops.build.units import SyncUnit
 from veil.gitops.fetch import partial_clone, signatures, transport
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.commits import CommitTree
+from veil.gitops.fetch.downloads import Downloads
 from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import BRANCHES, TAGS, ResolvedRef
-from veil.manifest.validation.validate import GivenObject
+from veil.gitops.fetch.rendering import BuildScope, RenderedFolder, render
+from veil.gitops.flux.inputs import StoredWanted
+from veil.gitops.render.programs import RenderPrograms
+from veil.gitops.unforeseen import foreseen
 from veil.types import Secret
 
 ANSWER_MAX_BYTES = 64 << 20
 ONLY_COMMITS = "tree:0"
 HISTORY_SHARE = 1 / 16
 """What share of the disk limit the history since the commit that runs may take."""
-
-
-@dataclass(frozen=True, slots=True)
-class BuildScope:
-    """Says which files of a commit are built, and for which namespace: see :func:`veil.gitops.build.objects.build`."""
-
-    path: str = ""
-    ignore: Sequence[str] = ()
-    namespace: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,19 +96,16 @@ class FetchFailure(msgspec.Struct, frozen=True):
     def error(self) -> VeilError:
         """Returns the error as it was raised in the child."""
         if self.fields:
-            return ManifestInvalid(self.fields, hint=self.hint)
+            return (RenderFailed if self.reason == RenderFailed.__name__ else ManifestInvalid)(self.fields, hint=self.hint)
         kind: type[VeilError] = getattr(errors, self.reason)
         return kind(self.message, hint=self.hint)
 
 
-class FetchAnswer(msgspec.Struct, kw_only=True):
+class FetchAnswer(RenderedFolder, kw_only=True):
     """Holds what the parent gets."""
 
-    objects: list[GivenObject] = []
-    units: tuple[SyncUnit, ...] = (SyncUnit(),)
-    left_out: list[str] = []
-    """Holds files and folders that were not read (ignored, hidden or submodules), and objects of kinds that are not needed here.
-    """
+    wants_stored: bool = False
+    """True if nothing was built, because the build needs the namespace's ConfigMaps and Secrets."""
     signers: list[str] = []
     """Names the signers of what had to be signed."""
     history_rewritten: bool = False
@@ -135,12 +125,16 @@ def main() -> int:
             raise LimitExceeded(
                 f"the commit's objects take more than {ANSWER_MAX_BYTES >> 20} MB", hint="divide it into several sources"
             )
+    except StoredWanted:
+        data = msgspec.json.encode(FetchAnswer(wants_stored=True))
     except VeilError as error:
         data = _failed(request, error)
     except MemoryError:
         data = _failed(request, out_of_memory(request))
     except OSError as error:
         data = _failed(request, _disk(request, error))
+    except Exception as error:  # noqa: BLE001 - its words may quote a decrypted file
+        data = _failed(request, foreseen(error))
     with contextlib.suppress(BrokenPipeError):
         rest = memoryview(data)
         while rest:
@@ -184,19 +178,9 @@ def _answer(request: FetchRequest) -> FetchAnswer:
                 hint="an old signature stays valid, so you have to confirm this commit",
             )
         tree = CommitTree(repository.object_store, commit.tree, rest.bring if rest else None)
-        needless: list[str] = []
-        return FetchAnswer(
-            objects=build(
-                tree,
-                request.scope.path,
-                ignore=request.scope.ignore,
-                namespace=request.scope.namespace,
-                needless=lambda error: needless.append(str(error)),
-            ),
-            left_out=[*left_out(tree, request.scope.path, ignore=request.scope.ignore), *needless],
-            signers=signers,
-            history_rewritten=rewritten,
-        )
+        with Downloads(request.remote.hosts, folder, (request.remote, resolved)) as servers:
+            rendered = render(tree, request.scope, servers, RenderPrograms(memory_bytes=request.limits.memory_bytes))
+        return FetchAnswer(**msgspec.structs.asdict(rendered), signers=signers, history_rewritten=rewritten)
 
 
 def _repository(request: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:

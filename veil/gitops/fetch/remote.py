@@ -8,7 +8,7 @@ import contextlib
 import os
 import signal
 import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar, cast
 
@@ -17,11 +17,11 @@ from dulwich.object_store import peel_sha
 from dulwich.repo import Repo
 
 from veil import subprocesses
-from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RepositoryNotFound, RequestFailed
+from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RefNotFound, RepositoryNotFound, RequestFailed
 from veil.gitops.fetch import advertisement, https, ssh
 from veil.gitops.fetch.address import Credentials, Remote
 from veil.gitops.fetch.redaction import redacted
-from veil.gitops.fetch.refs import PEELED, Ref, Refs, ResolvedRef
+from veil.gitops.fetch.refs import BRANCHES, PEELED, TAGS, Ref, Refs, ResolvedRef
 from veil.outbound.hosts import ANYWHERE, Hosts
 from veil.outbound.sessions import Requests
 
@@ -61,19 +61,36 @@ async def resolve(remote: Remote, ref: Ref, *, session: Requests | None = None, 
     async with contextlib.AsyncExitStack() as stack:
         if session is None and remote.parts.scheme == "https":
             session = await stack.enter_async_context(connections(remote.hosts))
-        try:
-            async with asyncio.timeout(deadline_s):
-                if found := await _asked(remote, [ref.prefix], session, ref.among):
-                    return found
-                raise await _asked(remote, ref.near, session, ref.missing)
-        except TimeoutError as error:
-            raise FetchTimeout(
-                f"{remote.host} did not say in {deadline_s:.0f} s which commit {ref} is", hint="Veil tries again"
-            ) from error
-        except (GitProtocolError, HangupException, ValueError, AssertionError, IndexError) as error:
-            raise GitUnavailable(
-                f"{remote.host} does not answer as a Git server: {redacted(str(error), remote.credentials)}", hint="check the URL"
-            ) from None
+        async with _answering(remote, str(ref), deadline_s):
+            if found := await _asked(remote, [ref.prefix], session, ref.among):
+                return found
+            raise await _asked(remote, ref.near, session, ref.missing)
+
+
+async def resolve_name(remote: Remote, name: str) -> str:
+    """Returns the commit of a full ref, or else of the tag or branch of that name. Raises what :func:`resolve` raises."""
+    names = [name] if name == "HEAD" or name.startswith("refs/") else [TAGS + name, BRANCHES + name]
+    async with connections(remote.hosts) as session, _answering(remote, name, DEADLINE_S):
+        refs: Refs = await _asked(remote, names, session, lambda refs: refs)
+    for full in names:
+        if full in refs:
+            return refs.get(full + PEELED, refs[full])
+    raise RefNotFound(f"the repository has no {name}", hint="name a tag, a branch, or a commit by all 40 digits")
+
+
+@contextlib.asynccontextmanager
+async def _answering(remote: Remote, ref: str, deadline_s: float) -> AsyncIterator[None]:
+    try:
+        async with asyncio.timeout(deadline_s):
+            yield
+    except TimeoutError as error:
+        raise FetchTimeout(
+            f"{remote.host} did not say in {deadline_s:.0f} s which commit {ref} is", hint="Veil tries again"
+        ) from error
+    except (GitProtocolError, HangupException, ValueError, AssertionError, IndexError) as error:
+        raise GitUnavailable(
+            f"{remote.host} does not answer as a Git server: {redacted(str(error), remote.credentials)}", hint="check the URL"
+        ) from None
 
 
 async def _asked(remote: Remote, prefixes: Sequence[str], session: Requests | None, choose: Callable[[Refs], T]) -> T:

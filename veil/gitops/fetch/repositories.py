@@ -4,21 +4,22 @@ Credentials are taken from the source for every question, so that a new token co
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
 from veil.errors import Forbidden, RewriteNeedsConfirmation
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.checkout import checkout
-from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchAnswer, FetchLimits
+from veil.gitops.fetch.fetchd import AppliedCommit, FetchAnswer, FetchLimits
 from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
 from veil.gitops.fetch.remote import connections, resolve
+from veil.gitops.fetch.rendering import BuildScope
 from veil.gitops.fetch.signatures import Policy
 from veil.manifest.values.duration import parse_duration
 from veil.outbound.hosts import Hosts
 from veil.outbound.sessions import Requests
-from veil.types import Obj
+from veil.types import Obj, Secret
 
 TIMEOUT_DEFAULT = "1m"
 
@@ -65,7 +66,9 @@ class Repositories:
             self._sessions[hosts] = connections(hosts)
         return await resolve(remote, Ref(**spec["ref"]), session=self._sessions[hosts], deadline_s=_timeout_s(spec))
 
-    async def read(self, source: Obj, resolved: ResolvedRef, *, applied: str = "") -> FetchAnswer:
+    async def read(
+        self, source: Obj, resolved: ResolvedRef, *, applied: str = "", stored: Mapping[str, Obj] | None = None
+    ) -> FetchAnswer:
         """Returns the objects of the source's commit: see :func:`veil.gitops.fetch.checkout.checkout`."""
         spec = source["spec"]
         remote = self._remote(spec, await self._hosts(source))
@@ -76,12 +79,21 @@ class Repositories:
                 f"the newest version is {resolved.ref.removeprefix(TAGS)}, and {applied_ref.removeprefix(TAGS)} runs",
                 hint="an old signature stays valid, so you have to confirm this commit, or set a range without the newer one",
             )
+        key = (spec.get("credentials") or {}).get("ageKey")
+        scope = BuildScope(
+            path=spec.get("path", ""),
+            ignore=spec.get("ignore") or (),
+            namespace=source["metadata"]["namespace"],
+            name=source["metadata"]["name"],
+            age_key=Secret(key.encode()) if key else None,
+            stored=stored,
+        )
         async with self._place():
             return await checkout(
                 remote,
                 resolved,
                 folder=self._folder,
-                scope=BuildScope(path=spec.get("path", ""), ignore=spec.get("ignore") or ()),
+                scope=scope,
                 verify=Policy.of(spec["verify"]) if spec.get("verify") else None,
                 applied=AppliedCommit(commit=applied, ref=applied_ref, confirmed=confirmed),
                 limits=FetchLimits(deadline_s=_timeout_s(spec)),

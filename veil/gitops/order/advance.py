@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from veil.gitops.build.units import ROOT
 from veil.gitops.cluster import Cluster
 from veil.gitops.commit_reader import ReadCommit
 from veil.gitops.order import hooks
@@ -26,7 +27,7 @@ from veil.manifest.schemas import identity_of
 from veil.types import Obj
 
 
-class Obstacle(NamedTuple):
+class SyncObstacle(NamedTuple):
     """Names the object that holds a sync back."""
 
     step: StepName
@@ -60,27 +61,33 @@ class SyncPass:
     @property
     def has_event(self) -> bool:
         """True if there is more to do than to correct drift. A chart can have a new version without a new commit."""
-        return self._facts.is_new or not all(progress.done for progress in self._progress.values())
+        return self._facts.is_new or not all(
+            progress.done or self._units[name].is_suspended for name, progress in self._progress.items()
+        )
 
     def _progress_of(self, name: str, before: UnitProgress | None, *, is_first: bool) -> UnitProgress:
-        own = {identity: wanted for identity, wanted in self._facts.wanted.items() if wanted.unit == name}
+        own = {
+            identity: wanted for identity, wanted in self._facts.wanted.items() if wanted.unit == name and not wanted.is_left_out
+        }
         revision = self._units[name].revision or digest_of([wanted.digest for wanted in own.values()])
         if before is None and is_first and not self._facts.is_new:  # an earlier release has applied this commit
             return UnitProgress(name=name, revision=revision, installed=True, done=True)
-        if before and own and all(wanted.is_left_out for wanted in own.values()):  # its event waits while it is suspended
-            return before
+        if self._units[name].is_suspended:  # its event waits
+            return before or UnitProgress(name=name)
         runs = any(identity[0] == "Workload" and identity in self._live for identity in own.keys() - self._plan.hooks)
-        return continued(before or UnitProgress(name=name, installed=runs), revision, self._commit)
+        progress = continued(before or UnitProgress(name=name, installed=runs), revision, self._commit)
+        progress.objects = [] if name == ROOT else [[identity[0], identity[2]] for identity in own]
+        return progress
 
-    async def advance(self, write: Callable[[Sequence[Identity]], Awaitable[Mapping[Identity, Obj]]]) -> Obstacle | None:
+    async def advance(self, write: Callable[[Sequence[Identity]], Awaitable[Mapping[Identity, Obj]]]) -> SyncObstacle | None:
         """Writes each step that may be written, and returns what holds the others back. Raises what the API raises."""
         if not self.has_event:
             await write(sorted(self._changed))
             return None
         await self._record()
-        before: dict[StepName, Obstacle | None] = {}
-        after: dict[StepName, Obstacle | None] = {}
-        held: dict[str, Obstacle] = {}
+        before: dict[StepName, SyncObstacle | None] = {}
+        after: dict[StepName, SyncObstacle | None] = {}
+        held: dict[str, SyncObstacle] = {}
         for name, step in self._steps.items():
             before[name] = obstacle = _worst([*map(after.get, step.after_healthy), *map(before.get, step.after_written)])
             changed = [identity for identity in step.objects if identity in self._changed]
@@ -88,8 +95,8 @@ class SyncPass:
             if obstacle is None:
                 self._live |= await write(changed)
                 obstacle = _worst([await self._run(name, identity) for identity in due])
-            progress = self._progress.get(name.unit)
-            is_awaited = name.is_end and self._units[name.unit].is_awaited and not (progress and progress.done)
+            progress = None if self._units[name.unit].is_suspended else self._progress.get(name.unit)
+            is_awaited = name.is_end and self._units[name.unit].is_awaited and progress is not None and not progress.done
             if obstacle and (changed or self._are_open(name, due) or is_awaited):
                 held.setdefault(name.unit, obstacle)
             if name.is_end and progress and name.unit not in held:
@@ -98,11 +105,11 @@ class SyncPass:
         await self._record()
         return _worst(list(held.values()))
 
-    def _obstacle(self, step: StepName, identity: Identity) -> Obstacle | None:
+    def _obstacle(self, step: StepName, identity: Identity) -> SyncObstacle | None:
         if identity in self._plan.hooks or identity not in self._live or identity == self._itself:
             return None
         ailment = ailment_of(self._live[identity])
-        return Obstacle(step, identity, ailment) if ailment else None
+        return SyncObstacle(step, identity, ailment) if ailment else None
 
     def _is_due(self, step: StepName, identity: Identity) -> bool:
         if identity not in self._plan.hooks or (progress := self._progress[step.unit]).done:
@@ -112,17 +119,17 @@ class SyncPass:
     def _are_open(self, step: StepName, due: Sequence[Identity]) -> bool:
         return any(self._progress[step.unit].hooks.get(_key(step, identity)) != SUCCEEDED for identity in due)
 
-    async def _run(self, step: StepName, identity: Identity) -> Obstacle | None:
+    async def _run(self, step: StepName, identity: Identity) -> SyncObstacle | None:
         """Starts the hook, or records how it ended. Returns None once it has succeeded."""
         progress, key, live = self._progress[step.unit], _key(step, identity), self._live.get(identity)
         run = digest_of([self._facts.uid, progress.name, progress.revision, progress.attempt, key])
         started = live if live and (live["metadata"].get("labels") or {}).get(RUN) == run else None
         if key not in progress.hooks:
             if started is None:
-                return Obstacle(step, identity, await self._start(identity, run))
+                return SyncObstacle(step, identity, await self._start(identity, run))
             ailment = ailment_of(started)
             if ailment and not ailment.has_failed:
-                return Obstacle(step, identity, ailment)
+                return SyncObstacle(step, identity, ailment)
             progress.hooks[key] = FAILED if ailment else SUCCEEDED
             progress.failed_commit = self._commit if ailment else progress.failed_commit
             await self._record()
@@ -130,7 +137,7 @@ class SyncPass:
             await self._cluster.remove(identity, started["metadata"]["uid"])
         if progress.hooks[key] == SUCCEEDED:
             return None
-        return Obstacle(step, identity, Unhealthy("the hook ended with an error", has_failed=True))
+        return SyncObstacle(step, identity, Unhealthy("the hook ended with an error", has_failed=True))
 
     async def _start(self, identity: Identity, run: str) -> Unhealthy:
         wanted, live = self._facts.wanted[identity], self._live.get(identity)
@@ -152,5 +159,5 @@ def _key(step: StepName, identity: Identity) -> str:
     return f"{SyncPhase(step.phase).name}/{identity[2]}"
 
 
-def _worst(obstacles: Sequence[Obstacle | None]) -> Obstacle | None:
+def _worst(obstacles: Sequence[SyncObstacle | None]) -> SyncObstacle | None:
     return max(filter(None, obstacles), key=lambda obstacle: obstacle.ailment.has_failed, default=None)

@@ -4,10 +4,14 @@ An event is a change of a unit: of its chart or values, or else of its objects. 
 recorded before the hook is deleted and before the next step begins, so the node that acts next does not repeat it.
 """
 
+from collections.abc import Sequence
+
 import msgspec
 from msgspec.structs import replace
 
+from veil.gitops.build.units import SyncUnit
 from veil.gitops.order.hooks import FAILED
+from veil.gitops.owner import Identity
 from veil.types import Obj
 
 
@@ -24,12 +28,21 @@ class UnitProgress(msgspec.Struct, kw_only=True, rename="camel"):
     done: bool = False
     hooks: dict[str, str] = {}
     """Holds the outcomes, by phase and name."""
+    objects: list[list[str]] = []
+    """Holds the kinds and names of its objects, which stay while it is suspended."""
 
 
 def recorded(source: Obj) -> dict[str, UnitProgress]:
     """Returns what the status has, by unit."""
     units = msgspec.convert((source.get("status") or {}).get("units") or [], list[UnitProgress])
     return {progress.name: progress for progress in units}
+
+
+def suspended_objects(source: Obj, units: Sequence[SyncUnit]) -> set[Identity]:
+    """Returns what the suspended units had when they were last synced."""
+    names, namespace = {unit.name for unit in units if unit.is_suspended}, source["metadata"]["namespace"]
+    suspended = [progress for progress in recorded(source).values() if progress.name in names]
+    return {(kind, namespace, name) for progress in suspended for kind, name in progress.objects}
 
 
 def continued(before: UnitProgress, revision: str, commit: str) -> UnitProgress:

@@ -35,7 +35,7 @@ class Effect(Enum):
     CREATED_ONLY = "only created"
     PAUSED = "not synced"
     RESUMED = "synced"
-    ORDERED = "honoured"
+    HONOURED = "honoured"
     LEFT_OUT = "left out, with a warning"
     WARNED = "warning"
     WAVE = "warning; refused if a Job or Pod and another workload are in different waves"
@@ -82,15 +82,15 @@ _IN_PHASE = "a Job or Pod runs once for its event, and another object is applied
 _NO_EVENT = "a sync never runs this hook: do its work yourself if you need it"
 
 _IN_SYNC = (
-    MarkFate(_HELM_HOOK, _RELEASE_STEPS, Effect.ORDERED, _IN_PHASE),
-    MarkFate(_ARGO_HOOK, ("PreSync", "Sync", "PostSync"), Effect.ORDERED, _IN_PHASE),
+    MarkFate(_HELM_HOOK, _RELEASE_STEPS, Effect.HONOURED, _IN_PHASE),
+    MarkFate(_ARGO_HOOK, ("PreSync", "Sync", "PostSync"), Effect.HONOURED, _IN_PHASE),
     MarkFate(_HELM_HOOK, ("pre-delete", "post-delete"), Effect.LEFT_OUT, _NO_EVENT),
     MarkFate(_ARGO_HOOK, ("PreDelete", "PostDelete", "SyncFail"), Effect.LEFT_OUT, _NO_EVENT),
-    MarkFate((SYNC_WAVE, HOOK_WEIGHT), (), Effect.ORDERED, "a higher number waits until the lower ones are healthy"),
+    MarkFate((SYNC_WAVE, HOOK_WEIGHT), (), Effect.HONOURED, "a higher number waits until the lower ones are healthy"),
     MarkFate(
         DELETE_POLICIES,
         ("before-hook-creation", "hook-succeeded", "hook-failed", "BeforeHookCreation", "HookSucceeded", "HookFailed"),
-        Effect.ORDERED,
+        Effect.HONOURED,
         "the sync deletes a Job or Pod then, and always before its next run",
         only_with_pods=True,
     ),
@@ -173,8 +173,9 @@ FATES = (
     MarkFate(_under(_FLUX, "ssa"), ("Merge",), Effect.NONE, _USUAL),
     MarkFate(_under(_FLUX, "ssa"), ("Override",), Effect.WARNED, "fields that Git does not say stay, also those of kubectl"),
     MarkFate(_under(_FLUX, "force"), ("enabled",), Effect.WARNED, _IN_PLACE),
-    MarkFate(_under(_FLUX, "substitute"), ("enabled",), Effect.WARNED, "Veil leaves `${NAME}` as it is"),
-    MarkFate(_under(_FLUX, "force", "substitute"), ("disabled",), Effect.NONE, _USUAL),
+    MarkFate(_under(_FLUX, "substitute"), ("enabled",), Effect.NONE, _USUAL),
+    MarkFate(_under(_FLUX, "substitute"), ("disabled",), Effect.HONOURED, "`${NAME}` stays as it is"),
+    MarkFate(_under(_FLUX, "force"), ("disabled",), Effect.NONE, _USUAL),
     MarkFate(("helm.toolkit.fluxcd.io/driftDetection",), ("disabled",), Effect.WARNED, _REVERTS),
     MarkFate((f"{_FLUX}/prune", "helm.toolkit.fluxcd.io/driftDetection"), ("enabled",), Effect.NONE, _USUAL),
     MarkFate(

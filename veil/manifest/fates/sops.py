@@ -1,4 +1,4 @@
-"""Finds what SOPS has encrypted. Veil has no key for it, and ciphertext as a password is known to every reader of the files."""
+"""Finds what SOPS has encrypted. Ciphertext as a password is known to every reader of the files."""
 
 import base64
 import re

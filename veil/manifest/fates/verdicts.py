@@ -17,7 +17,10 @@ from veil.types import Obj
 
 VALUE_SHOWN_MAX_CHARS = 60
 
-_ENCRYPTED = "is encrypted with SOPS, which Veil does not decrypt"
+UNOPENED = (
+    "is encrypted with SOPS, and was not decrypted: give the GitSource the key as spec.credentials.ageKey and keep the values "
+    "in a Secret, or run `sops -d FILE | veil apply -f -`"
+)
 
 
 class Verdict(NamedTuple):
@@ -67,9 +70,11 @@ def _on_ciphertext(located: Located) -> list[Verdict]:
     texts = list(ciphertexts(located.value))
     for text in texts:
         if text.is_whole or located.value.get("kind") == "Secret":
-            way_out = "take it out of these files, and apply it decrypted, as by `sops -d FILE | veil apply -f -`"
-            return [Verdict(Effect.REFUSED, located.error(text.path, f"{_ENCRYPTED}: {way_out}"))]
-    return [Verdict(Effect.WARNED, located.error(text.path, f"{_ENCRYPTED}: the program gets ciphertext")) for text in texts[:1]]
+            return [Verdict(Effect.REFUSED, located.error(text.path, UNOPENED))]
+    return [
+        Verdict(Effect.WARNED, located.error(text.path, "is encrypted with SOPS: the program gets ciphertext"))
+        for text in texts[:1]
+    ]
 
 
 def _on_mark(name: str, values: list[str], has_pods: bool, in_sync: bool) -> Iterator[tuple[Effect, str]]:

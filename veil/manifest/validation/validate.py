@@ -56,6 +56,7 @@ _INSTEAD = {
         ("AuthorizationPolicy", "SecurityPolicy"), "check clients in the program, or the requests that it limits are answered"
     ),
     **dict.fromkeys(("VolumeSnapshot", "ReplicationSource"), "annotate the claim with veil.dev/backup"),
+    **dict.fromkeys(("Application", "ApplicationSet"), "write a GitSource for each folder, or a HelmRelease for a chart"),
     "PriorityClass": "leave it out: pods have no priorities here",
     "LimitRange": "leave it out, and write the resources into each container",
     "ResourceQuota": "leave it out: each node's operator decides how much the node offers",
@@ -262,6 +263,10 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
         return
     if isinstance(kind, str) and kind in _INSTEAD:
         yield located.error(("kind",), refusal_of(kind))
+        return
+    if ".toolkit.fluxcd.io/" in str(version):
+        way_out = "follow its folder with a GitSource, or use `veil apply -k`; in a kustomization it needs the program kustomize"
+        yield located.error(("kind",), f"{shown(kind)} of Flux is an instruction, and is not stored: {way_out}")
         return
     known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
     if isinstance(kind, str) and kind not in known and isinstance(version, str) and not version.startswith("veil.dev"):

@@ -11,7 +11,7 @@ import time
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
 from email.utils import parsedate_to_datetime
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import quote, urljoin, urlsplit
 
 import msgspec
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, stop_after_attempt, wait_random_exponential
@@ -33,6 +33,7 @@ BLOB_PAUSE_S = 1.0
 CONNECT_TIMEOUT_S = 10.0
 READ_TIMEOUT_S = 30.0
 MAX_REDIRECTS = 5
+TAG_PAGES_MAX = 100
 PAUSE_MAX_S = 20.0
 """A registry that asks for a longer pause than this before the next request is left alone for now."""
 
@@ -69,6 +70,10 @@ class _TryAgain(Exception):
 class _Token(msgspec.Struct):
     token: str | None = None
     access_token: str | None = None
+
+
+class _Tags(msgspec.Struct):
+    tags: list[str] | None = None
 
 
 class _Error(msgspec.Struct):
@@ -122,6 +127,22 @@ class RegistrySource:
     async def referrers(self, digest: str) -> bytes | None:
         """Returns the index of what refers to a manifest; None if the registry gives no such lists. Not yet verified."""
         return (await self._manifest(digest, kind="referrers", absent=_NO_REFERRERS))[0] or None
+
+    async def tags(self) -> list[str]:
+        """Returns the repository's tags. A registry may make its pages as short as it likes, so the last one brings none."""
+        tags: dict[str, None] = {}
+        query = ""
+        for _ in range(TAG_PAGES_MAX):
+            raw, _ = await self._manifest(f"list?n=1000{query}", kind="tags")
+            try:
+                page = msgspec.json.decode(raw, type=_Tags).tags or []
+            except msgspec.DecodeError as error:
+                raise self._unavailable("its list of tags is malformed") from error
+            if tags.keys() >= set(page):
+                return list(tags)
+            tags |= dict.fromkeys(page)
+            query = f"&last={quote(page[-1], safe='')}"
+        raise self._unavailable(f"over {TAG_PAGES_MAX} pages of tags")
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
         """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""

@@ -11,11 +11,11 @@ from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.manifests import a_claim, a_pod_owner
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking
 from tests.unit.cli.invocation import Veil
+from tests.unit.gitops.memory_commit import build
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.client.kinds import CORE_NAMESPACES, KUBERNETES_POLICIES
 from veil.errors import ManifestInvalid
-from veil.gitops.build.objects import build
-from veil.gitops.build.working_tree import WorkingTree
+from veil.gitops.fetch.working_tree import WorkingTree
 from veil.manifest.validation.pod_security import ENFORCE
 from veil.manifest.validation.validate import default, validate_object
 from veil.types import Obj

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 
 import pytest
 
-from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
+from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, build, left_out, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.build.objects import build, left_out
 from veil.manifest.schemas import ANCHORED_KINDS
 
 

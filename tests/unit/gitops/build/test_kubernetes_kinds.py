@@ -6,9 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.gitops.memory_commit import Content, MemoryCommit
+from tests.unit.gitops.memory_commit import Content, MemoryCommit, build
 from veil.errors import ManifestInvalid
-from veil.gitops.build.objects import build
 
 WEB = """\
 apiVersion: apps/v1
@@ -209,10 +208,10 @@ def test_a_secret_s_texts_are_not_lost_in_a_merge() -> None:
 
 
 def test_kinds_that_are_not_taken_can_be_deleted_above() -> None:
-    account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: web}\n"
+    account = "apiVersion: v1\nkind: LimitRange\nmetadata: {name: web}\n"
     files = {"all.yaml": f"{WEB}---\n{account}", "kustomization.yaml": "resources: [all.yaml]\n"}
     assert problems(files) == [
-        "all.yaml:15: kind: ServiceAccount is not supported: leave it out: containers get no token for an API"
+        "all.yaml:15: kind: LimitRange is not supported: leave it out, and write the resources into each container"
     ]
-    files["kustomization.yaml"] += "patches:\n- {target: {kind: ServiceAccount}, patch: '$patch: delete'}\n"
+    files["kustomization.yaml"] += "patches:\n- {target: {kind: LimitRange}, patch: '$patch: delete'}\n"
     assert list(built(files)) == [("Workload", "web")]

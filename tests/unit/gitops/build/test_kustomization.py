@@ -10,9 +10,8 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
+from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, build, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.build.objects import build
 
 SHOP = """\
 apiVersion: veil.dev/v1alpha1

@@ -18,7 +18,10 @@ from veil.types import Obj
 
 pytestmark = pytest.mark.looptime
 
-SOURCE = {"metadata": {"namespace": "default"}, "spec": {"url": "https://git.example.org/shop.git", "ref": {"branch": "main"}}}
+SOURCE = {
+    "metadata": {"namespace": "default", "name": "shop"},
+    "spec": {"url": "https://git.example.org/shop.git", "ref": {"branch": "main"}},
+}
 
 
 @pytest.mark.parametrize(("takes_s", "most", "until_s"), [(1.0, AT_ONCE, 10.0), (10_000.0, 10 * AT_ONCE, PATIENCE_S)])

@@ -4,9 +4,8 @@ import pytest
 import yaml
 
 from tests.doubles.manifests import marked
-from tests.unit.gitops.memory_commit import MemoryCommit
+from tests.unit.gitops.memory_commit import MemoryCommit, build
 from veil.errors import ManifestInvalid
-from veil.gitops.build.objects import build
 from veil.manifest.fates.marks import FATES, SYNC_WAVE, fate_of, is_mark
 from veil.manifest.fates.verdicts import rulings
 from veil.manifest.validation.validate import read_given
@@ -91,4 +90,4 @@ def test_an_invalid_document_is_refused_for_its_cause(changes: Obj, cause: str) 
     with pytest.raises(ManifestInvalid, match=cause):
         read_given(text)
     with pytest.raises(ManifestInvalid, match=cause):
-        build(MemoryCommit({"a.yaml": text}), "")
+        build(MemoryCommit({"a.yaml": text}), "", in_sync=False)

@@ -67,6 +67,12 @@ SOURCES: dict[str, tuple[Cause, str, str]] = {
         "line.",
         _CORRECT,
     ),
+    "RenderFailed": (
+        Cause.COMMIT,
+        "Veil could not render the commit with the charts, bases, programs or stored objects that it needs, so it applied and "
+        "removed nothing. The message names the file.",
+        "Correct what the message names. Veil retries with growing pauses, and `veil gitops reconcile NAME` retries at once.",
+    ),
     "LimitExceeded": (
         Cause.COMMIT,
         "The commit exceeds a limit, which the message names.",

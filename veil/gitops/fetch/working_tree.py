@@ -1,20 +1,30 @@
 """Builds files of this machine as a commit with these files would be built."""
 
 import os
+import tempfile
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from veil.errors import FieldError, ManifestInvalid, NotFound
-from veil.gitops.build.objects import build
 from veil.gitops.build.tree import EntryKind, TreeEntry
+from veil.gitops.fetch.downloads import Downloads
+from veil.gitops.fetch.rendering import BuildScope, render
+from veil.gitops.flux.inputs import StoredSpecs, StoredWanted
+from veil.gitops.render.programs import RenderPrograms
 from veil.manifest.parse import MANIFEST_MAX_BYTES
 from veil.manifest.validation.validate import GivenObject
+from veil.outbound.hosts import Hosts
+from veil.setting_values import hosts
 
 
-def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[GivenObject]:
+def build_folder(
+    folder: Path, *, left_out: Callable[[str], None], namespace: str = "", stored: Callable[[], StoredSpecs] = dict
+) -> list[GivenObject]:
     """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them, and its roles.
 
-    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
+    ``left_out`` hears of each object of a kind that is not needed here, and of warnings. Charts see ``namespace``.
+    ``stored`` is asked only if a file of Flux needs it.
 
     Raises ManifestInvalid, with files named from the current folder on.
     """
@@ -30,9 +40,20 @@ def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None)
         verdicts = tuple(verdict._replace(remark=named(verdict.remark)) for verdict in given.verdicts)
         return given._replace(file=from_here(given.file), verdicts=verdicts)
 
-    needless = None if left_out is None else lambda error: left_out(str(named(error)))
+    scope = BuildScope(path=tree.path_of(folder), name=folder.resolve().name, in_sync=False, namespace=namespace)
+    allowed = Hosts(hosts(os.environ.get("VEIL_GIT_HOSTS", "")), private=True, on="this machine")
     try:
-        return [relocated(given) for given in build(tree, tree.path_of(folder), needless=needless, with_roles=True)]
+        with tempfile.TemporaryDirectory() as scratch, Downloads(allowed, Path(scratch)) as servers:
+            try:
+                rendered = render(tree, scope, servers, RenderPrograms())
+            except StoredWanted:
+                rendered = render(tree, replace(scope, stored=stored()), servers, RenderPrograms())
+        for remark in (*rendered.needless, *rendered.warnings):
+            left_out(str(named(remark)))
+        for unit in rendered.units:
+            if unit.depends_on:
+                left_out(f"{unit.name}: only a GitSource waits for dependsOn")
+        return [relocated(given) for given in rendered.objects]
     except ManifestInvalid as invalid:
         raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
 

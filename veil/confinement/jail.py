@@ -1,6 +1,6 @@
-"""Runs restic where it sees only the machine's programs and the directories that it was given. Source: namespaces(7).
+"""Runs a program where it sees only the machine's programs and the directories that it was given. Source: namespaces(7).
 
-restic has to read files of any owner and to set owners, and what it reads is a tenant's. So it gets namespaces of its own:
+What restic, kustomize, helm and sops read is a tenant's. So each gets namespaces of its own:
 - mounts: a link in the data or in a forged repository leads to nothing of the machine's that could be read or changed;
 - network: it reaches only the socket that the node listens on there, whatever a server redirects it to;
 - processes: restic signals the process that a lock names, and the tenant can write locks;
@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 EXIT_UNCONFINED = 125
-"""The exit code if restic was not started."""
+"""The exit code if the program was not started."""
 
 CHOWN, DAC_OVERRIDE, FOWNER, FSETID = 0, 1, 3, 4
 """The capabilities that a plan may keep. None of them makes devices, mounts or leaves a changed root."""
@@ -82,8 +82,8 @@ def _listen(node: socket.socket, host: str, port: int) -> None:
 
 def _furnish(plan: dict[str, Any]) -> None:
     root = plan["root"]
-    _mount("tmpfs", root, _NOSUID | _NODEV, "tmpfs", "size=4m,mode=700")
-    for path in _SYSTEM:
+    _mount("tmpfs", root, _NOSUID | _NODEV, "tmpfs", f"size={plan.get('files_mib', 4)}m,mode=700")
+    for path in plan.get("system", _SYSTEM):
         if Path(path).exists():
             _bind(path, root + path, _RDONLY | _NODEV)
     for path in _DEVICES:
@@ -96,7 +96,7 @@ def _furnish(plan: dict[str, Any]) -> None:
         file = Path(root + inside)
         file.parent.mkdir(parents=True, exist_ok=True)
         file.touch(0o600)
-        file.write_bytes(text.encode())
+        file.write_bytes(text.encode(errors="surrogateescape"))
     Path(root, "tmp").mkdir()
     _mount("tmpfs", str(Path(root, "tmp")), _NOSUID | _NODEV | _NOEXEC, "tmpfs", f"size={TMP_MIB}m")
     _mount("", root, _BIND | _REMOUNT | _RDONLY | _NOSUID | _NODEV)
@@ -104,7 +104,7 @@ def _furnish(plan: dict[str, Any]) -> None:
     os.chdir("/")
 
 
-def _become_restic(plan: dict[str, Any]) -> None:
+def _become_program(plan: dict[str, Any]) -> None:
     _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     resource.setrlimit(resource.RLIMIT_DATA, (plan["memory_bytes"],) * 2)
@@ -117,7 +117,7 @@ def _become_restic(plan: dict[str, Any]) -> None:
 
 
 def main() -> int:
-    """Returns restic's exit code, or 128 and its signal. SIGINT asks restic to end; SIGTERM kills it and all that it started."""
+    """Returns the program's exit code, or 128 and its signal. SIGINT asks it to end; SIGTERM kills it and all that it started."""
     _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     with socket.socket(fileno=int(sys.argv[1])) as node, node.makefile("rb") as lines:
         plan = json.loads(lines.readline())
@@ -128,7 +128,7 @@ def main() -> int:
     _furnish(plan)
     child = os.fork()
     if not child:
-        _become_restic(plan)
+        _become_program(plan)
     signal.signal(signal.SIGINT, lambda *_: os.kill(child, signal.SIGINT))
     signal.signal(signal.SIGTERM, lambda *_: os.kill(child, signal.SIGKILL))
     code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])

@@ -1,0 +1,250 @@
+"""The real kustomize, helm and sops render commits, with charts and bases from servers on loopback."""
+
+import base64
+import hashlib
+import io
+import json
+import subprocess
+import tarfile
+import tempfile
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from bench.git_server import PASSWORD, USER
+from tests.integration.gitops.git_servers import HttpsServer, Work, workload
+from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
+from tests.unit.gitops.memory_commit import MemoryCommit, config, flux
+from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
+from veil.gitops.fetch.downloads import Downloads
+from veil.gitops.fetch.refs import ResolvedRef
+from veil.gitops.fetch.rendering import BuildScope, render
+from veil.gitops.render.helm import ChartRelease
+from veil.gitops.render.programs import RenderPrograms
+from veil.outbound.hosts import Hosts
+from veil.types import Obj, Secret
+
+pytestmark = needs_programs
+
+LOOPBACK = Hosts(("127.0.0.1",))
+OWN = {"kind": "GitRepository", "name": "flux-system"}
+TEMPLATE = config("{{ .Release.Name }}", version="{{ .Chart.Version }}", word="{{ .Values.word }}")
+
+
+def specs(files: dict[str, str], hosts: Hosts = LOOPBACK, followed: Any = None, key: str = KEY) -> dict[str, Obj]:
+    """Returns the specs that the folder `live` describes, by name."""
+    with tempfile.TemporaryDirectory() as folder, Downloads(hosts, Path(folder), followed) as servers:
+        scope = BuildScope("live", name="shop", age_key=Secret(key.encode()))
+        rendered = render(MemoryCommit(files), scope, servers, RenderPrograms(PATH))
+    return {given.obj["metadata"]["name"]: given.obj["spec"] for given in rendered.objects}
+
+
+def chart(folder: str, template: str = TEMPLATE, **fields: Any) -> dict[str, str]:
+    head = {"apiVersion": "v2", "name": folder or "chart", "version": "1.0.0"} | fields
+    return {str(Path(folder, "Chart.yaml")): json.dumps(head), str(Path(folder, "templates/all.yaml")): template}
+
+
+def secret(name: str, **texts: str) -> str:
+    return f"apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\nstringData: {json.dumps(texts)}\n"
+
+
+def packed(files: dict[str, str]) -> bytes:
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w:gz") as tar:
+        for name, text in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(text)
+            tar.addfile(member, io.BytesIO(text.encode()))
+    return archive.getvalue()
+
+
+class ChartRequest(BaseHTTPRequestHandler):
+    server: "ChartServer"
+
+    def do_GET(self) -> None:
+        self.server.asked.append(self.path)
+        content = self.server.files.get(self.path.partition("?")[0], b"")
+        self.send_response_only(302 if isinstance(content, str) else 200 if content else 404)
+        if isinstance(content, str):
+            self.send_header("Location", content)
+        self.end_headers()
+        self.wfile.write(content if isinstance(content, bytes) else b"")
+
+
+class ChartServer(HTTPServer):
+    """Serves the chart `db` as a chart repository and as a registry. A text among ``files`` is a redirect."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), ChartRequest)
+        self.address, versions, entries = f"127.0.0.1:{self.server_port}", ["1.9.0", "1.10.0", "1.11.0-rc.1", "2.0.0"], []
+        self.asked: list[str] = []
+        self.files: dict[str, bytes | str] = {"/v2/db/tags/list": json.dumps({"tags": versions}).encode()}
+        for version in versions:
+            archive = packed(
+                chart("db", version=version)
+                | {
+                    "db/values.yaml": "word: none",
+                    "db/values.schema.json": json.dumps({"$ref": f"http://{self.address}/schema.json"}),
+                }
+            )
+            digest = hashlib.sha256(archive).hexdigest()
+            layer = {"mediaType": "application/vnd.cncf.helm.chart.content.v1.tar+gzip", "digest": f"sha256:{digest}"}
+            self.files[f"/v2/db/manifests/{version}"] = json.dumps({"layers": [layer | {"size": len(archive)}]}).encode()
+            self.files |= {f"/v2/db/blobs/sha256:{digest}": archive, f"/{version}.tgz": f"/v2/db/blobs/sha256:{digest}"}
+            entries.append({"version": version, "digest": digest, "urls": [f"{version}.tgz"]})
+        self.files["/index.yaml"] = json.dumps({"entries": {"db": entries}}).encode()
+
+
+@pytest.fixture
+def charts() -> Iterator[ChartServer]:
+    with ChartServer() as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+        yield server
+        server.shutdown()
+
+
+def release(url: str, **spec: Any) -> dict[str, str]:
+    wanted = {"chart": "db", "version": "1.x", "sourceRef": {"kind": "HelmRepository", "name": "charts"}}
+    return {
+        "live/a.yaml": flux("HelmRelease", "db", chart={"spec": wanted}, **spec),
+        "sources/b.yaml": flux("HelmRepository", "charts", url=url),
+    }
+
+
+@pytest.mark.parametrize("scheme", ["http", "oci"])
+def test_a_release_has_the_newest_chart_of_its_range_from_an_allowed_server(charts: ChartServer, scheme: str) -> None:
+    files = release(f"{scheme}://{charts.address}", values={"word": "hi"})
+    with pytest.raises(RenderFailed, match=r"live/a.yaml:1.*not a public server"):
+        specs(files, Hosts())
+    assert not charts.asked
+    assert specs(files)["db"]["data"] == {"version": "1.10.0", "word": "hi"}
+
+
+def test_a_redirect_is_under_the_address_rules_and_an_archive_has_its_digest(charts: ChartServer) -> None:
+    charts.files["/1.10.0.tgz"] = f"http://{charts.address}/2.0.0.tgz"
+    with pytest.raises(RenderFailed, match="not a public server"):
+        specs(release(f"http://localhost:{charts.server_port}"), Hosts(("localhost",)))
+    with pytest.raises(RenderFailed, match="digest"):
+        specs(release(f"http://{charts.address}"))
+
+
+def test_a_release_has_values_of_a_secret_and_a_post_renderer(charts: ChartServer) -> None:
+    patch = {"target": {"kind": "ConfigMap"}, "patch": "- {op: remove, path: /data/version}"}
+    values = {"kind": "Secret", "name": "values", "valuesKey": "word", "targetPath": "word"}
+    files = release(f"oci://{charts.address}", valuesFrom=[values], postRenderers=[{"kustomize": {"patches": [patch]}}])
+    assert specs(files | {"live/c.yaml": secret("values", word="hi")})["db"]["data"] == {"word": "hi"}
+
+
+def test_a_charts_folder_gets_its_locked_dependencies(charts: ChartServer) -> None:
+    needed = {"name": "db", "version": "1.x", "repository": f"http://{charts.address}"}
+    lock = {
+        "live/Chart.lock": json.dumps({"dependencies": [needed | {"version": "1.9.0"}]}),
+        "live/values.yaml": "db: {word: hi}",
+    }
+    assert specs(chart("live", "", dependencies=[needed]) | lock)["shop"]["data"] == {"version": "1.9.0", "word": "hi"}
+
+
+def test_a_kustomization_has_charts_files_and_transformers(charts: ChartServer) -> None:
+    charts.files["/far.yaml"] = config("far").encode()
+    fields = {
+        "resources": [f"http://{charts.address}/far.yaml"],
+        "helmCharts": [{"name": "db", "version": "2.0.0", "repo": f"http://{charts.address}", "releaseName": "db"}],
+        "transformers": ["prefix.yaml"],
+    }
+    prefix = (
+        "{apiVersion: builtin, kind: PrefixTransformer, metadata: {name: a}, prefix: my-, fieldSpecs: [{path: metadata/name}]}"
+    )
+    files = {"live/kustomization.yaml": json.dumps(fields), "live/prefix.yaml": prefix}
+    assert specs(files | {"live/unnamed": "x" * (2 << 20)}).keys() == {"my-far", "my-db"}
+
+
+def test_other_repositories_get_only_their_own_login(work: Work, https: HttpsServer) -> None:
+    work.text("base/kustomization.yaml", "resources: [a.yaml]")
+    work.text("base/a.yaml", config("a"))
+    work.push()
+    for query in ("", "?ref=main"):
+        files = {"live/kustomization.yaml": f"resources: ['{https.url()}//base{query}']"}
+        assert specs(files, followed=(https.remote(), ResolvedRef(""))).keys() == {"a"}
+    with pytest.raises(RenderFailed, match="wants credentials"):
+        specs(files, followed=(https.remote("other.git"), ResolvedRef("")))
+    files = {
+        "live/a.yaml": flux("Kustomization", "far", path="./base", sourceRef=OWN | {"name": "far"}, namePrefix="far-"),
+        "live/b.yaml": flux("GitRepository", "far", url=https.url(), ref={"branch": "main"}, secretRef={"name": "login"}),
+        "live/c.yaml": secret("login", username=USER, password=PASSWORD, caFile=https.ca),
+    }
+    assert specs(files).keys() == {"login", "far-a"}
+
+
+def test_what_only_veils_own_build_knows_is_built_as_before() -> None:
+    own = {"live/kustomization.yaml": "{resources: [a.yaml], replicas: [{name: a, count: 3}]}", "live/a.yaml": workload("a")}
+    assert specs(own)["a"]["replicas"] == 3
+    assert specs({"live/kustomization.yaml": "resources: [plain]", "live/plain/a.yaml": config("a")}).keys() == {"a"}
+
+
+@pytest.mark.parametrize(
+    ("files", "words"),
+    [
+        (chart("live", '{{ fail "no" }}'), r"live/Chart.yaml: helm: .*templates/all.yaml:1"),
+        (chart("live", config("Wrong")), r"live/templates/all.yaml: metadata.name"),
+        ({"live/kustomization.yaml": "resources: [../a.yaml]", "a.yaml": config("Wrong")}, r"^a.yaml: metadata.name"),
+        ({"live/kustomization.yaml": "patches: [{path: gone.yaml}]"}, r"live/kustomization.yaml: kustomize: .*gone.yaml"),
+    ],
+)
+def test_an_error_names_the_file(files: dict[str, str], words: str) -> None:
+    with pytest.raises(ManifestInvalid, match=words):
+        specs(files)
+
+
+def test_a_program_reaches_no_server_and_no_file_of_the_machine(charts: ChartServer, tmp_path: Path) -> None:
+    charts.files["/a.yaml"] = config("a").encode()
+    (tmp_path / "a.yaml").write_text(config("a"))
+    command = ["kustomize", "build", "--load-restrictor=LoadRestrictionsNone"]
+    for resource in (f"http://{charts.address}/a.yaml", tmp_path / "a.yaml"):
+        (tmp_path / "kustomization.yaml").write_text(text := f"resources: ['{resource}']")
+        subprocess.run([*command, tmp_path], env={"PATH": PATH}, check=True, capture_output=True)
+        with pytest.raises(InvalidInput, match="accumulating resources"):
+            RenderPrograms(PATH).run([*command, "/work"], {"kustomization.yaml": text.encode()})
+    assert len(charts.asked) == 1
+
+
+@pytest.mark.parametrize(
+    ("template", "deadline_s", "words"),
+    [
+        ("{{ range until 99999 }}{{ range until 99999 }}{{ end }}{{ end }}", 0.5, "did not finish"),
+        ('{{ repeat 999999999 "x" }}', 30, "memory"),
+    ],
+)
+def test_a_program_has_bounds(template: str, deadline_s: float, words: str) -> None:
+    greedy = ChartRelease(chart={name: text.encode() for name, text in chart("", template).items()}, name="a", namespace="a")
+    with pytest.raises(LimitExceeded, match=words):
+        greedy.rendered(RenderPrograms(PATH, deadline_s), "")
+
+
+def test_a_generator_reads_encrypted_files_and_another_key_is_refused() -> None:
+    files = {
+        "live/kustomization.yaml": "secretGenerator: [{name: db, envs: [db.env], files: [B=db.key]}]",
+        "live/db.env": encrypted(f"A={SECRET}\n", "dotenv"),
+        "live/db.key": encrypted(SECRET, "binary"),
+    }
+    [spec] = specs(files).values()
+    assert spec["data"] == dict.fromkeys("AB", base64.b64encode(SECRET.encode()).decode())
+    with pytest.raises(ManifestInvalid, match=r"live/db.env: is encrypted with SOPS: no age key"):
+        specs(files, key=OTHER_KEY)
+
+
+def test_no_error_shows_a_decrypted_value() -> None:
+    files = chart("db", '{{ fail (cat "bad:" .Values.word (b64enc .Values.word) (trunc 7 .Values.word)) }}') | {
+        "live/a.yaml": encrypted(secret("values", **{"values.yaml": f"word: {SECRET}\nother: 1\n"})),
+        "live/b.yaml": flux(
+            "HelmRelease",
+            "db",
+            chart={"spec": {"chart": "db", "sourceRef": OWN}},
+            valuesFrom=[{"kind": "Secret", "name": "values"}],
+        ),
+    }
+    with pytest.raises(ManifestInvalid, match=r"bad: \*{3} \*{3} \*{3}$"):
+        specs(files)

@@ -1,0 +1,1 @@
+"""Confines the programs of others that read a tenant's files."""

@@ -1,0 +1,127 @@
+"""Turns a folder of a commit into valid objects: decrypts, renders, follows Flux's files, and checks.
+
+Everything that is wrong is found in one go, and nothing of a commit with a problem is given out.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from posixpath import join
+
+import msgspec
+
+from veil.errors import FieldError, InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
+from veil.gitops.build.files import CommitFiles, below
+from veil.gitops.build.kustomization import kustomization_in
+from veil.gitops.build.objects import CHART, OwnBuild
+from veil.gitops.build.origins import BuiltObject
+from veil.gitops.build.tree import EntryKind, Tree
+from veil.gitops.build.units import SyncUnit
+from veil.gitops.flux.expansion import FluxExpansion
+from veil.gitops.flux.inputs import BOOTSTRAP, FluxInputs, StoredSpecs
+from veil.gitops.render.charts import chart_in
+from veil.gitops.render.checking import ObjectCheck
+from veil.gitops.render.folders import FolderRenderer
+from veil.gitops.render.helm import ChartRelease
+from veil.gitops.render.output import rendered_twice
+from veil.gitops.render.ports import OtherServers
+from veil.gitops.render.programs import RenderPrograms
+from veil.gitops.render.secrecy import remark_without, without_secrets
+from veil.gitops.render.sops import SopsFiles
+from veil.manifest.schemas import DEFAULT_NAMESPACE
+from veil.manifest.validation.validate import GivenObject
+from veil.manifest.values.located import Located
+from veil.types import Secret
+
+FRESH_MAX_S = 300.0
+"""How long a build counts that has used other servers or stored objects, unless Flux's files have a shorter interval."""
+
+
+@dataclass(frozen=True, slots=True)
+class BuildScope:
+    """Says which files of a commit are built, and for whom."""
+
+    path: str = ""
+    ignore: Sequence[str] = ()
+    """Names files and folders below ``path`` that are no manifests, as .gitignore does."""
+    namespace: str = ""
+    """Charts see this namespace. In a sync, objects that name none get it."""
+    name: str = "release"
+    """The GitSource's name is also that of the release, if the folder is a chart."""
+    age_key: Secret | None = None
+    stored: StoredSpecs | None = field(default=None, repr=False)
+    in_sync: bool = True
+    """False for `veil apply`, which runs no hooks, and applies roles."""
+
+
+class RenderedFolder(msgspec.Struct, kw_only=True):
+    """Holds what a folder describes."""
+
+    objects: list[GivenObject] = []
+    units: tuple[SyncUnit, ...] = (SyncUnit(),)
+    unread: list[str] = []
+    """Holds the files and folders that are ignored, hidden or submodules."""
+    needless: list[FieldError] = []
+    warnings: list[FieldError] = []
+    secrets: set[str] = set()
+    """No message may show these: see :mod:`veil.gitops.render.secrecy`."""
+    fresh_s: float | None = None
+    """How long this counts; None if the commit alone decides it."""
+
+    @property
+    def left_out(self) -> list[str]:
+        return [*self.unread, *map(str, self.needless)]
+
+
+def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: RenderPrograms) -> RenderedFolder:
+    """Returns what the folder describes. Raises ManifestInvalid with all that is wrong, each with its file; StoredWanted."""
+    key = scope.age_key.reveal().decode() if scope.age_key else ""
+    sops, namespace = SopsFiles(programs, key), scope.namespace or DEFAULT_NAMESPACE
+    files, renderer = CommitFiles(tree, sops.opened), FolderRenderer(programs, servers, sops, scope.ignore)
+    inputs = FluxInputs(renderer=renderer, files=files, name=scope.name, namespace=namespace, stored=scope.stored)
+    problems, rendered, salt = renderer.problems, RenderedFolder(secrets=sops.secrets), f"{namespace}/{scope.name}/{key}"
+    try:
+        with problems.collected(Located(None, scope.path)):
+            folder, own = below("", scope.path.strip("/")), OwnBuild(files, problems, scope.ignore)
+            objects, root = _followed(folder, own, inputs, salt)
+            expansion = FluxExpansion(inputs, folder, root, salt)
+            check = ObjectCheck(
+                problems=problems,
+                units=expansion.units,
+                secrets=sops.secrets,
+                namespace=scope.namespace if scope.in_sync else "",
+                in_sync=scope.in_sync,
+            )
+            rendered.objects = check.checked(expansion.expanded(objects))
+            rendered.units, rendered.unread = tuple(expansion.units.values()), own.left_out
+            rendered.needless = [remark_without(remark, sops.secrets) for remark in check.needless]
+    except LimitExceeded as error:
+        problems.add(FieldError("", error.message, scope.path))
+    if servers.were_asked or scope.stored is not None:
+        rendered.fresh_s = min([FRESH_MAX_S, *inputs.intervals_s])
+    try:
+        problems.tell()
+    except ManifestInvalid as invalid:
+        kind = RenderFailed if scope.in_sync and (rendered.fresh_s is not None or programs.may_do_better) else ManifestInvalid
+        errors = [remark_without(error, sops.secrets) for error in invalid.errors]
+        raise kind(errors, hint=without_secrets(invalid.hint, sops.secrets)) from None
+    rendered.warnings = [remark_without(remark, sops.secrets) for remark in dict.fromkeys(inputs.warnings)]
+    return rendered
+
+
+def _followed(path: str, own: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], SyncUnit]:
+    files, renderer = inputs.files, inputs.renderer
+    folder, kind = files.find(path)
+    if kind is EntryKind.FILE or kustomization_in(files, folder):
+        return renderer.resources(files, [folder]), SyncUnit()
+    if own.is_chart(folder):
+        objects, root = [], SyncUnit()
+        with renderer.problems.collected(Located(None, join(folder, CHART))):
+            renderer.programs.located("helm")
+            release = ChartRelease(chart=chart_in(files, folder, renderer.servers), name=inputs.name, namespace=inputs.namespace)
+            objects = rendered_twice(lambda: release.rendered(renderer.programs, join(folder, "")), release.chart.values())
+            root = SyncUnit(revision=release.revision(salt))
+        return objects, root
+    paths = own.manifests_below(folder, as_flux=BOOTSTRAP in files.folder(folder))
+    if not paths and any(name.endswith(".jsonnet") for name in files.folder(folder)):
+        raise InvalidInput("has only Jsonnet, which Veil does not run: commit its output")
+    return renderer.resources(files, paths), SyncUnit()

@@ -1,0 +1,163 @@
+"""Renders what a HelmRelease of Flux names."""
+
+import hashlib
+import json
+import re
+from typing import Any
+
+from veil.errors import InvalidInput, NotFound
+from veil.gitops.build.files import below
+from veil.gitops.build.origins import BuiltObject
+from veil.gitops.flux.inputs import FluxInputs
+from veil.gitops.flux.specs import FluxChartSpec, FluxReleaseSpec, spec_of
+from veil.gitops.render.archives import ArchiveTree
+from veil.gitops.render.charts import ChartFiles, chart_in, chart_of
+from veil.gitops.render.helm import ChartRelease
+from veil.gitops.render.kustomize import post_rendered
+from veil.gitops.render.output import rendered_twice
+from veil.manifest.fates.marks import HELM_HOOK, values_in
+from veil.manifest.fates.sops import ciphertexts
+from veil.manifest.fates.verdicts import UNOPENED
+from veil.manifest.parse import documents
+from veil.manifest.values.selectors import dig
+from veil.types import Obj
+
+NAME_MAX_CHARS = 53
+"""Helm accepts no longer name of a release."""
+
+_HONOURED = ("disableHooks", "disableWait", "disableSchemaValidation", "timeout", "crds", "createNamespace")
+"""Holds the fields of ``install`` and ``upgrade`` that need no warning."""
+
+
+def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], str]:
+    """Returns the objects and the release's revision. Raises InvalidInput, NotFound, and what ``inputs`` raises."""
+    programs, actions = inputs.renderer.programs, {"install": spec.install, "upgrade": spec.upgrade}
+    programs.located("helm")
+    options = [] if spec.install.get("crds") == "Skip" else ["--include-crds"]
+    options += ["--skip-schema-validation"] if (spec.install | spec.upgrade).get("disableSchemaValidation") else []
+    release = ChartRelease(
+        values=_values(obj, spec, inputs),
+        chart=_chart(obj, spec, inputs),
+        name=spec.release_name or _shortened("-".join(filter(None, (spec.target_namespace, obj.name)))),
+        namespace=spec.target_namespace or inputs.namespace_of(obj),
+        options=options,
+    )
+    for action, fields in actions.items():
+        for name in sorted(fields.keys() - _HONOURED):
+            inputs.warnings.append(obj.error(("spec", action, name), "has no effect: a failed step waits for the next commit"))
+    disabled = tuple(f"-{action}" for action, fields in actions.items() if fields.get("disableHooks"))
+
+    def render() -> list[BuiltObject]:
+        objects = release.rendered(programs, f"{obj.file}, chart's ")
+        for renderer in spec.post_renderers:
+            objects = post_rendered(
+                objects, {str(name): items for name, items in renderer.get("kustomize", {}).items()}, programs
+            )
+        return _without_events(objects, disabled) if disabled else objects
+
+    return rendered_twice(render, release.chart.values()), release.revision(salt, spec.post_renderers)
+
+
+def _shortened(name: str) -> str:
+    return name if len(name) <= NAME_MAX_CHARS else f"{name[:40]}-{hashlib.sha256(name.encode()).hexdigest()[:12]}"
+
+
+def _without_events(objects: list[BuiltObject], endings: tuple[str, ...]) -> list[BuiltObject]:
+    path, kept = ("metadata", "annotations", HELM_HOOK), []
+    for obj in objects:
+        events = values_in(dig(obj.value, list(path)))
+        if rest := [event for event in events if not event.endswith(endings)]:
+            kept.append(obj.put(path, ",".join(rest), obj.begins))
+        elif not events:
+            kept.append(obj)
+    return kept
+
+
+def _chart(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> ChartFiles:
+    if spec.chart and not spec.chart_ref:
+        return _named_chart(obj, spec.chart.spec, inputs)
+    if spec.chart or not spec.chart_ref:
+        raise InvalidInput("a HelmRelease needs either spec.chart or spec.chartRef")
+    if spec.chart_ref.kind == "HelmChart":
+        chart = inputs.find(obj, spec.chart_ref)
+        return _named_chart(chart, spec_of(chart, FluxChartSpec, inputs.warnings), inputs)
+    return chart_of(inputs.artifact(*inputs.source(obj, spec.chart_ref)))
+
+
+def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs) -> ChartFiles:
+    servers = inputs.renderer.servers
+    inputs.note_interval(spec.interval)
+    if spec.source_ref.kind == "HelmRepository":
+        source, repository = inputs.source(obj, spec.source_ref)
+        chart = chart_of(servers.chart(repository.url, spec.chart, spec.version, inputs.login(source, repository)))
+        files = inputs.files.beside(ArchiveTree(chart))
+    else:
+        files, _ = inputs.files_of(obj, spec.source_ref)
+        chart = chart_in(files, below("", spec.chart.strip("/")), servers)
+    values = None
+    for name in spec.values_files:
+        try:
+            values = _merged(values or {}, _parsed(files.text(files.find(below("", name))[0]), name))
+        except NotFound:
+            if not spec.ignore_missing_values_files:
+                raise
+    return chart if values is None else chart | {"values.yaml": json.dumps(values, ensure_ascii=False).encode()}
+
+
+def _values(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Obj:
+    """Later entries of valuesFrom win, then spec.values, and an entry with a targetPath wins over all."""
+    values: Obj = {}
+    targeted = []
+    for ref in spec.values_from:
+        texts = inputs.texts(obj, ref.kind, ref.name, optional=ref.optional)
+        if ref.values_key not in texts:
+            if texts or not ref.optional:
+                raise InvalidInput(f"{ref.kind} {ref.name} has no key {ref.values_key}: correct valuesKey")
+        elif ref.target_path:
+            targeted.append((ref.target_path, texts[ref.values_key]))
+        else:
+            values = _merged(values, _parsed(texts[ref.values_key].encode(), f"{ref.kind} {ref.name}"))
+    values = _merged(values, spec.values)
+    for path, text in targeted:
+        values = _with_value(values, re.findall(r"\[\d{1,3}\]|(?:\\.|[^.\[])+", path), _typed(text))
+    return values
+
+
+def _parsed(text: bytes, name: str) -> Obj:
+    values: Obj = {}
+    for document in documents(text, name):
+        if not isinstance(document.value, dict):
+            raise InvalidInput(f"the values in {name} must be a mapping")
+        if any(ciphertexts(document.value)):
+            raise InvalidInput(f"{name} {UNOPENED}")
+        values = _merged(values, document.value)
+    return values
+
+
+def _merged(earlier: Obj, later: Obj) -> Obj:
+    merged = earlier | later
+    for name, value in later.items():
+        if isinstance(value, dict) and isinstance(earlier.get(name), dict):
+            merged[name] = _merged(earlier[name], value)
+    return merged
+
+
+def _with_value(tree: Any, steps: list[str], value: object) -> Any:
+    """Does what `helm --set` does. That option would show a password in the machine's list of processes."""
+    if not steps:
+        return value
+    if steps[0].startswith("["):
+        index, items = int(steps[0][1:-1]), list(tree) if isinstance(tree, list) else []
+        items += [None] * (index + 1 - len(items))
+        items[index] = _with_value(items[index], steps[1:], value)
+        return items
+    name, fields = re.sub(r"\\(.)", r"\1", steps[0]), tree if isinstance(tree, dict) else {}
+    return fields | {name: _with_value(fields.get(name), steps[1:], value)}
+
+
+def _typed(text: str) -> object:
+    if len(text) > 1 and text[0] == text[-1] and text[0] in "'\"":
+        return text[1:-1]
+    if re.fullmatch(r'\{[^{}"]*\}', text):
+        return [_typed(item) for item in text[1:-1].split(",")]
+    return json.loads(text.lower()) if re.fullmatch(r"true|false|null|0|-?[1-9][0-9]{0,17}", text.lower()) else text

@@ -1,0 +1,42 @@
+"""Reads what kustomize and helm print, and finds the file that each object comes from."""
+
+import re
+import time
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+
+from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid
+from veil.gitops.build.objects import OBJECTS_MAX
+from veil.gitops.build.origins import BuiltObject
+from veil.manifest.parse import documents
+
+_SEPARATOR = re.compile(rb"^---[ \t]*$", re.MULTILINE)
+_TEMPLATE = re.compile(rb"^# Source: [^/\n]*/(.*)$", re.MULTILINE)
+_CLOCK = re.compile(rb"\{\{[^{}]*\bnow\b")
+
+
+def objects_in(printed: bytes, file: str) -> list[BuiltObject]:
+    """Returns the objects. They have no lines, which would be those of the output. ``file`` goes before a template's name."""
+    objects, template = [], ""
+    for text in _SEPARATOR.split(printed):
+        if source := _TEMPLATE.search(text):
+            template = source[1].decode(errors="replace")
+        try:
+            for document in documents(text, file + template):
+                objects += [replace(BuiltObject.of(located), lines={}) for located in document.listed()]
+        except ManifestInvalid as invalid:
+            raise ManifestInvalid([error._replace(line=0) for error in invalid.errors]) from None
+        if len(objects) > OBJECTS_MAX:
+            raise LimitExceeded(f"there are more than OBJECTS_MAX={OBJECTS_MAX} objects: split the source")
+    return objects
+
+
+def rendered_twice(render: Callable[[], list[BuiltObject]], templates: Iterable[bytes]) -> list[BuiltObject]:
+    """Returns the objects, each with a second draw if that differs: see :mod:`veil.gitops.build.random_values`."""
+    first = render()
+    if any(map(_CLOCK.search, templates)):
+        time.sleep(1 - time.time() % 1)  # or a time stamp would pass for a constant
+    second = render()
+    if len(first) != len(second):
+        raise InvalidInput("the chart gives other objects each time: set the values that it leaves to chance")
+    return [obj if obj.value == twin.value else replace(obj, twin=twin.value) for obj, twin in zip(first, second, strict=True)]

@@ -1,0 +1,124 @@
+"""Runs kustomize, helm and sops in the jail: no network, no file of the machine but its libraries, bounded time and memory.
+
+Their input and output exist only in memory, and end with the process. So a decrypted file reaches no disk.
+"""
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import IO, Any
+
+from veil import subprocesses
+from veil.confinement import jail
+from veil.errors import InvalidInput, LimitExceeded
+
+PACKAGES = {"kustomize": "kustomize=5.8.1", "helm": "kubernetes-helm=4.2.0", "sops": "go-sops=3.13.1"}
+"""Names the builds of conda-forge that Veil is tested with."""
+
+WORK = "/work"
+"""A program finds its files below this folder."""
+
+FILES_MAX_MIB = 256
+OUTPUT_MAX_BYTES = 32 << 20
+WORDS_MAX_CHARS = 1200
+
+_LIBRARIES = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
+
+
+@dataclass(slots=True)
+class RenderPrograms:
+    """Runs the programs in the folders of ``search_path``, by default those of PATH."""
+
+    search_path: str | None = None
+    deadline_s: float = 30.0
+    memory_bytes: int = 512 << 20
+    may_do_better: bool = False
+    """True once a program was missing or too slow, which says nothing about the commit."""
+
+    def has(self, name: str) -> bool:
+        return shutil.which(name, path=self.search_path) is not None
+
+    def located(self, name: str) -> str:
+        """Returns where a program is. Raises InvalidInput."""
+        if path := shutil.which(name, path=self.search_path):
+            return os.path.realpath(path)
+        self.may_do_better = True
+        raise InvalidInput(f"needs the program {name}, which is not installed", hint=how_to_install(name))
+
+    def run(self, command: Sequence[str], files: Mapping[str, bytes], *, calls: Sequence[str] = ()) -> bytes:
+        """Returns what a program prints. It sees ``files`` below WORK, and can start the programs that it ``calls``.
+
+        Raises InvalidInput with its words, which may quote its input, and LimitExceeded.
+        """
+        name = command[0]
+        for path in files:  # the jail writes them before it changes its root
+            if "\0" in path or {"", ".", ".."} & set(path.split("/")):
+                raise InvalidInput(f"{path!r} is not a plain name of a file: rename it")
+        plan = {
+            "command": [f"/bin/{name}", *command[1:]],
+            "environment": {"PATH": "/bin", "HOME": WORK, "GOMAXPROCS": "2", "GOMEMLIMIT": str(self.memory_bytes // 2)},
+            "programs": {f"/bin/{program}": self.located(program) for program in (name, *calls)},
+            "files": {f"{WORK}/{path}": content.decode(errors="surrogateescape") for path, content in files.items()},
+            "files_mib": FILES_MAX_MIB,
+            "system": _LIBRARIES,
+            "directories": {},
+            "listen": None,
+            "capabilities": [],
+            "memory_bytes": self.memory_bytes,
+            "file_bytes": OUTPUT_MAX_BYTES,
+        }
+        with os.fdopen(os.memfd_create("output"), "r+b") as output, os.fdopen(os.memfd_create("errors"), "r+b") as errors:
+            code = self._finished(name, plan, output, errors)
+            output.seek(0)
+            errors.seek(0)
+            printed, words = output.read(), errors.read().decode(errors="replace")
+        if len(printed) >= OUTPUT_MAX_BYTES:
+            raise LimitExceeded(f"{name} prints more than OUTPUT_MAX_BYTES={OUTPUT_MAX_BYTES} bytes: split the source")
+        if code:
+            raise self._failure(name, code, words)
+        return printed
+
+    def _finished(self, name: str, plan: dict[str, Any], output: IO[bytes], errors: IO[bytes]) -> int:
+        ours, theirs = socket.socketpair()
+        with ours, theirs, tempfile.TemporaryDirectory() as root:
+            process = subprocesses.start_blocking(
+                [sys.executable, "-I", "-S", jail.__file__, str(theirs.fileno())],
+                pass_fds=[theirs.fileno()],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=errors,
+            )
+            try:
+                theirs.close()
+                with suppress(ConnectionError):  # the jail's exit code says why
+                    ours.sendall(json.dumps(plan | {"root": root}).encode() + b"\n")
+                return process.wait(self.deadline_s)
+            except subprocess.TimeoutExpired:
+                self.may_do_better = True
+                raise LimitExceeded(f"{name} did not finish in {self.deadline_s:g} s: give it less to do") from None
+            finally:
+                process.kill()
+                process.wait()
+
+    def _failure(self, name: str, code: int, words: str) -> InvalidInput:
+        if code == jail.EXIT_UNCONFINED:
+            return InvalidInput(f"{name} cannot be confined here: {words.strip()}", hint="it needs root, or user namespaces")
+        if "out of memory" in words or "cannot allocate memory" in words:
+            return LimitExceeded(f"{name} needs more than {self.memory_bytes >> 20} MB of memory: give it less to do")
+        text = " ".join((words.partition("Error: ")[2] or words).partition("Use --debug")[0].split())
+        text = text.rpartition("recursed accumulation of ")[2]  # kustomize first tries each folder as a file
+        if len(text) > WORDS_MAX_CHARS:  # the cause comes last, and the cut keeps words whole for the mask
+            text = "… " + text[-WORDS_MAX_CHARS:].partition(" ")[2]
+        return InvalidInput(f"{name}: {text.replace(f'{WORK}/', '') or f'ended with code {code}'}")
+
+
+def how_to_install(name: str) -> str:
+    """Returns the hint for a missing program."""
+    return f"put {name} into the PATH of each home node, or yours for `veil apply -k`; conda-forge has it as {PACKAGES[name]}"
