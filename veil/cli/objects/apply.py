@@ -67,7 +67,6 @@ def apply(
     """Create or change objects from manifests."""
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotSeenYet
-    from veil.manifest.schemas import identity_of
     from veil.manifest.values.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):
@@ -123,7 +122,7 @@ def apply(
     spared = [in_namespace(one.obj, connection, namespace) for one in described]
     several(
         connection,
-        independent(placed, lambda one: identity_of(one.obj)),
+        independent(placed, lambda one: _turn_of(one.obj)),
         apply_one,
         tell,
         Deed(
@@ -137,6 +136,15 @@ def apply(
     )
     if prune:
         _prune(connection, spared, selector, note)
+
+
+def _turn_of(obj: "Obj") -> tuple[str, str, str]:
+    """A pool is stored as a Workload, but the Jobs after it become its tasks only once it is there."""
+    from veil.manifest.kubernetes.task_pools import is_pool
+    from veil.manifest.schemas import identity_of
+
+    kind, namespace, name = identity_of(obj)
+    return "TaskPool" if is_pool(obj) else kind, namespace, name
 
 
 def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
