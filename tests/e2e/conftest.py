@@ -21,8 +21,8 @@ FAILED = pytest.StashKey[bool]()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """A permission is never taken back, so the tests that need none come first."""
-    items.sort(key=lambda item: item.get_closest_marker("permitted") is not None)
+    """Permissions stay, so the tests that need none come first. Together they have to stay within the hourly limit."""
+    items.sort(key=lambda item: [item.get_closest_marker(mark) is not None for mark in ("lasting", "permitted")])
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -76,7 +76,8 @@ def _follow_marks(request: pytest.FixtureRequest) -> None:
     shared: Cluster = request.getfixturevalue("cluster")
     if request.node.get_closest_marker("permitted"):
         marks = [mark for item in request.session.items for mark in item.iter_markers("permitted")]
-        permit(shared, {permission for mark in marks for permission in mark.args})
+        temporary = request.getfixturevalue("tmp_path_factory").getbasetemp()
+        permit(shared, {permission for mark in marks for permission in mark.args}, temporary)
     if IS_FOUNDED:
         set_own_node(shared, is_open=request.node.get_closest_marker("own_node") is not None)
 

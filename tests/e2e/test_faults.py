@@ -14,7 +14,7 @@ from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 from veil.placement.settings import PRESETS
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.ASK_FREELY)]
 
 PRESET = PRESETS["lan" if IS_FOUNDED else "dev"]
 
@@ -38,7 +38,6 @@ def replicas(cluster: Cluster) -> list[str]:
     return sorted(container for ids in cluster.all_containers().values() for container in ids)
 
 
-@pytest.mark.permitted(Permission.ASK_FREELY)
 def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """Also when its projection is lost: it is rebuilt from the chain.
 

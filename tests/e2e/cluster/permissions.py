@@ -1,6 +1,5 @@
 """Gives the tenant what a founded cluster withholds, as the manual says: the operators edit `node.env`, and restart."""
 
-import tempfile
 from collections.abc import Iterable
 from enum import StrEnum
 from pathlib import Path
@@ -20,9 +19,9 @@ class Permission(StrEnum):
     SHARED_FOLDER = "VEIL_HOST_PATHS={cluster}/shared"
 
 
-def permit(cluster: Cluster, permissions: Iterable[Permission]) -> None:
+def permit(cluster: Cluster, permissions: Iterable[Permission], temporary: Path) -> None:
     """Returns when all nodes accept work with these. A plain cluster has all but the shared folder from its start."""
-    values = {"account": cluster.owner, "temporary": tempfile.gettempdir(), "cluster": cluster.directory}
+    values = {"account": cluster.owner, "temporary": temporary, "cluster": cluster.directory}
     lines = {permission.format(**values) for permission in permissions if IS_FOUNDED or permission is Permission.SHARED_FOLDER}
     files = [Path(node["directory"], "node.env") for node in cluster.members.values()]
     if not (missing := lines - set(files[0].read_text().splitlines())):

@@ -7,18 +7,19 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.names import IS_FOUNDED
 from tests.e2e.cluster.permissions import Permission
 from tests.integration.signatures.signing import ISSUER, SigningSite, signing_site
 from tests.waiting import eventually
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.LOCAL_REGISTRY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.LOCAL_REGISTRY), pytest.mark.lasting]
 ANN = "ann@example.org"
 
 
 @pytest.fixture
 def site(cluster: Cluster, tmp_path: Path) -> Iterator[SigningSite]:
-    """The cluster trusts Ann at this site's sigstore, and needs no signature afterwards."""
+    """The cluster trusts Ann at this site's sigstore, and then stops requiring signatures: a founded one after its notice."""
     if cluster.runtime != "containerd":
         pytest.skip("plain processes have no images")
     with signing_site(tmp_path) as one:
@@ -29,7 +30,8 @@ def site(cluster: Cluster, tmp_path: Path) -> Iterator[SigningSite]:
             yield one
         finally:
             cluster.govern("policy", "trust-signer", "ann", "--remove", "--any")
-            eventually(lambda: not any(signers(cluster, node) for node in cluster.members), what="no node requires a signer")
+            left = ["ann"] if IS_FOUNDED else []
+            eventually(lambda: all(signers(cluster, node) == left for node in cluster.members), what=f"the signers are {left}")
 
 
 def signers(cluster: Cluster, node: str) -> list[str]:

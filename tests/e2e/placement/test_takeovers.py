@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster
+from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.permitted(Permission.ASK_FREELY)]
 
 LABEL = "takeovers"
 

@@ -10,6 +10,7 @@ from tests.e2e.data.steps.clients import Clients, again_after_conflict
 from tests.e2e.data.steps.model import App, Step
 from tests.e2e.data.steps.play import POLL_S, STEP_S
 from tests.integration.gitops.git_servers import Work
+from tests.waiting import until
 from veil.types import Obj
 
 _ASKS = "PruneNeedsConfirmation"
@@ -64,9 +65,11 @@ class OnVeil(Clients):
 
     async def _until(self, fields: str, *values: str) -> None:
         """Waits until the GitSource has these."""
-        async with asyncio.timeout(STEP_S):
-            while await self.kubectl("get", "gitsource", self._app.name, f"--output=jsonpath={fields}") != " ".join(values):
-                await asyncio.sleep(POLL_S)
+
+        async def has_them() -> bool:
+            return await self.kubectl("get", "gitsource", self._app.name, f"--output=jsonpath={fields}") == " ".join(values)
+
+        await until(has_them, STEP_S, every_s=POLL_S)
 
     async def _veil(self, *words: str) -> str:
         done = await asyncio.to_thread(self._cluster.veil, *words, check=False)
