@@ -56,8 +56,8 @@ unit: setup ## all logic in virtual time, long simulations too
 integration: setup ## each part against the real thing: anvil, libp2p, Concrete, containerd, kubectl
 	@$(SUITE) integration
 
-e2e: setup ## a whole cluster, and machines that become members by the manual alone
-	@$(SUITE) smoke e2e
+e2e: setup ## a founded cluster, as a tenant whose replicas run at the other organisations
+	@$(SUITE) e2e
 
 storms: setup ## random faults under a cluster for less than three minutes, judged by what runs (SEED= gives others; root)
 	@$(SUITE) storms

@@ -1,4 +1,4 @@
-# A web server, published on port 8080 of the node that runs it.
+# A web server, published on port 8080 of the node that runs it: your own, or one whose VEIL_HOST_PORTS has that port.
 apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:

@@ -68,6 +68,10 @@ test-organisations: setup ## by the manual alone: three machines found a cluster
 test-founding: setup $(GETH) $(COMETBFT) ## by the manual's page alone: three organisations found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_founding.py
 
+test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the members' chain: the manual's examples, one machine off, a power cut (a quarter of an hour; root)
+	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" VEIL_TEST_CLUSTER=members \
+		$(PYTEST) tests/e2e/founded tests/e2e/manual tests/e2e/test_restart.py
+
 test-growing: setup $(GETH) $(COMETBFT) ## two founders, one of them under systemd, grow to four, and place with the keys of each size (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/organisations/debian.txt
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_growing.py

@@ -44,7 +44,7 @@ def _one_failure_is_one(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
     if request.node.stash.get(FAILED, False) and "cluster" in request.fixturenames:
         shared: Cluster = request.getfixturevalue("cluster")
-        shared.dev("start")
+        shared.veil("dev", "start", "--dir", str(shared.directory), check=False)
         print(shared.explained())
         shared.clear(began)
 

@@ -86,6 +86,13 @@ _UNIT = _unit("unit", "not long")
 _SAMPLED = _unit("long", "long and sampled")
 _UNSAMPLED = _unit("slow-long", "long and not sampled")
 
+
+def _end_to_end(name: str, kind: str, *tests: str) -> Part:
+    """``kind`` is that of the cluster which the tests share (tests/e2e/cluster/names.py)."""
+    tools = (_COSIGN, _CLIENTS, _BROWSER, _OIDC, _KUSTOMIZE, _SOPS)
+    return Part(name=name, tests=tests, environment=(("VEIL_TEST_CLUSTER", kind),), tools=tools, has_cluster=True)
+
+
 _SMOKE = ("test_hello_runs_and_goes", "test_containerd_runs_a_replica_apart_from_the_machine", "test_kubectl_lists_and_scales")
 """One real path through everything: kubectl, the chain, the mesh, a decision on ciphertexts, containerd."""
 
@@ -122,12 +129,7 @@ REST = (
     _integration("suite"),
     _integration("guardian"),
     _integration("manifest"),
-    Part(
-        name="e2e",
-        tests=("tests/e2e", "tests/organisations/test_members.py"),
-        tools=(_COSIGN, _KUSTOMIZE, _SOPS, _CLIENTS, _BROWSER, _OIDC),
-        has_cluster=True,
-    ),
+    _end_to_end("e2e", "founded", "tests/e2e", "-m", "not plain"),
     Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),
 )
 """`make test-rest`. Long parts come first, so that the lanes end together."""
@@ -142,6 +144,7 @@ SLOW = (
         tools=(_CONTAINERD,),
     ),
     replace(_integration("bench"), has_cluster=True),
+    _end_to_end("e2e-plain", "plain", "tests/e2e", "--ignore=tests/e2e/founded", "tests/organisations/test_members.py"),
     Part(name="storms", tests=("tests/storms",), has_cluster=True),
     Part(name="older-releases", tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"), has_cluster=True),
     Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT), has_cluster=True),

@@ -23,7 +23,6 @@ SUSPECT = re.compile(r"^( +)(while|for) .*\n(\1 .*\n|\n)*?\1 .*sleep\(", re.MULT
 OTHER_LOOPS = {
     "waiting.py:until": "it is the wait",
     "waiting.py:blocking_until": "it is the wait",
-    "e2e/data/steps/on_veil.py:_until": "its step has the deadline",
     "kubernetes/stories/waiting.py:throughout": "it checks that a condition stays true",
     "storms/storm.py:_agrees": "a storm notes what is wrong by its own clock, and goes on",
     "storms/user.py:_unseen": "a storm notes what is wrong by its own clock, and goes on",

@@ -19,6 +19,7 @@ from veil.ceremony.unattended.process import COMMAND
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.plain,
     pytest.mark.timeout(1800),
     pytest.mark.skipif("VEIL_TEST_RENEWAL" not in os.environ, reason="it holds three ceremonies: `make test-renewal`"),
 ]
