@@ -6,10 +6,10 @@ https://kubernetes.io/docs/tasks/manage-kubernetes-objects/update-api-object-kub
 """
 
 import copy
+from collections import deque
 from typing import Any
 
 from veil.errors import InvalidInput
-from veil.manifest.values.patches import merge
 from veil.types import Obj
 
 MERGE_KEYS: dict[str, tuple[str, ...]] = {
@@ -20,6 +20,9 @@ MERGE_KEYS: dict[str, tuple[str, ...]] = {
     "imagePullSecrets": ("name",),
     "ports": ("containerPort", "port"),
     "volumeMounts": ("mountPath",),
+    "volumeDevices": ("devicePath",),
+    "schedulingGates": ("name",),
+    "resourceClaims": ("name",),
     "hostAliases": ("ip",),
     "topologySpreadConstraints": ("topologyKey",),
     "conditions": ("type",),
@@ -51,73 +54,96 @@ def _map(target: Any, patch: Obj) -> Any:
     if _RETAINED in patch:
         result = {key: value for key, value in result.items() if key in _texts(patch[_RETAINED], _RETAINED)}
     for key, change in patch.items():
-        if key.startswith(_DELETED):
-            name = key.removeprefix(_DELETED)
-            result[name] = [item for item in result.get(name) or [] if item not in _texts(change, key)]
-        elif key.startswith("$"):
+        if key.startswith("$"):
             continue
-        elif change is None:
+        if change is None:
             result.pop(key, None)
         elif isinstance(change, dict):
             result[key] = _map(result.get(key), change)
         elif isinstance(change, list):
-            result[key] = _list(key, result.get(key), change)
+            result[key] = _list(key, result.get(key), change, patch.get(_ORDER + key))
         else:
             result[key] = change
     for key, order in patch.items():
-        name = key.removeprefix(_ORDER)
-        if key.startswith(_ORDER) and isinstance(result.get(name), list) and isinstance(order, list):
-            result[name] = _in_order(name, result[name], order)
+        field = key.removeprefix(_ORDER)
+        if field not in patch and isinstance(items := result.get(field), list):
+            result[field] = _in_order(field, items, _texts(order, key), items)
+    for key, deleted in patch.items():
+        field = key.removeprefix(_DELETED)
+        if key.startswith(_DELETED) and isinstance(items := result.get(field), list):
+            result[field] = [item for item in items if item not in _texts(deleted, key)]
     return result
 
 
-def _list(field: str, target: Any, change: list[Any]) -> list[Any]:
+def _list(field: str, target: Any, change: list[Any], order: Any) -> list[Any]:
     before = target if isinstance(target, list) else []
     if field in _SETS:
-        return [*before, *(item for item in change if item not in before)]
-    if field not in MERGE_KEYS or not all(isinstance(item, dict) for item in (*before, *change)):
+        merged = list({_key(field, item): item for item in (*before, *change)}.values())
+        kept, named = before, change
+    elif field in MERGE_KEYS and all(isinstance(item, dict) for item in (*before, *change)):
+        named = [item for item in change if item.get(_DIRECTIVE) not in ("delete", "replace")]
+        if target is None or any(item.get(_DIRECTIVE) == "replace" for item in change):
+            return [_map({}, item) for item in named]  # two items may share a key, as a port for TCP and UDP
+        deleted = {_key(field, item) for item in change if item.get(_DIRECTIVE) == "delete"}
+        kept = [item for item in before if _key(field, item) not in deleted]
+        merged = _merged_items(field, kept, named)
+    else:
         return copy.deepcopy(change)
-    if any(item.get(_DIRECTIVE) == "replace" for item in change):
-        return [merge({}, item) for item in change if _DIRECTIVE not in item]
-    result = list(before)
-    for item in change:
-        key = _key(field, item)
-        at = next((index for index, one in enumerate(result) if _is(one, key)), None)
-        if item.get(_DIRECTIVE) == "delete":
-            result = [one for one in result if not _is(one, key)]
-        elif at is None:
-            result.append(_map({}, item))
-        else:
-            result[at] = _map(result[at], item)
-    return result
+    result = _in_order(field, merged, named, kept)
+    if order is None:
+        return result
+    # Kubernetes merges in place, so for each deleted item a new one counts as stored, at the end of the list.
+    return _in_order(field, result, _texts(order, _ORDER + field), merged[: len(before)])
 
 
-def _key(field: str, item: Obj) -> tuple[str, Any]:
-    """Returns which field of its items a list is merged by, and this one's."""
+def _merged_items(field: str, stored: list[Obj], changes: list[Obj]) -> list[Obj]:
+    """Returns the stored items with their changes, and then the new ones."""
+    items, places = list(stored), _places(field, stored)
+    for change in changes:
+        place = places.setdefault(_key(field, change), len(items))
+        if place == len(items):
+            items.append({})
+        items[place] = _map(items[place], change)
+    return items
+
+
+def _key(field: str, item: Any) -> str:
+    """Returns what tells an item from the others of its list."""
+    if field not in MERGE_KEYS or not isinstance(item, dict):
+        return repr(item)
     for name in MERGE_KEYS[field]:
         if name in item:
-            return name, item[name]
+            return repr(item[name])
     raise InvalidInput(f"an item of {field} in a strategic merge patch needs its {MERGE_KEYS[field][0]}")
 
 
-def _is(item: Obj, key: tuple[str, Any]) -> bool:
-    return bool(item.get(key[0]) == key[1])
+def _places(field: str, items: list[Any]) -> dict[str, int]:
+    """Returns the index of the first item with each key."""
+    places: dict[str, int] = {}
+    for index, item in enumerate(items):
+        places.setdefault(_key(field, item), index)
+    return places
 
 
-def _in_order(field: str, items: list[Any], order: list[Any]) -> list[Any]:
-    """Sorts the items that the patch names into its order; each other one stays behind the one that it followed."""
-    keys = [_key(field, item) if isinstance(item, dict) and field in MERGE_KEYS else ("", item) for item in order]
+def _in_order(field: str, items: list[Any], order: list[Any], stored: list[Any]) -> list[Any]:
+    """Returns the items that ``order`` names in that order, each after the unnamed ones that were stored before it.
 
-    def place(item: Any) -> int | None:
-        matches = (index for index, key in enumerate(keys) if (_is(item, key) if isinstance(item, dict) else item == key[1]))
-        return next(matches, None)
+    Nothing was stored before a new item, so it comes as early as it can.
+    Source: `normalizeElementOrder` in k8s.io/apimachinery/pkg/util/strategicpatch.
+    """
+    wanted, places = _places(field, order), _places(field, stored)
 
-    ranked, last = [], -1
-    for item in items:
-        found = place(item)
-        last = last if found is None else found
-        ranked.append((last, found is None, item))
-    return [item for _, _, item in sorted(ranked, key=lambda entry: entry[:2])]
+    def stored_at(item: Any) -> int:
+        return places.get(_key(field, item), -1)
+
+    named = [item for item in items if _key(field, item) in wanted]
+    unnamed = deque(sorted((item for item in items if _key(field, item) not in wanted), key=stored_at))
+    result = []
+    for item in sorted(named, key=lambda item: wanted[_key(field, item)]):
+        while unnamed and stored_at(unnamed[0]) < stored_at(item):
+            result.append(unnamed.popleft())
+        result.append(item)
+    return [*result, *unnamed]
 
 
 def _texts(value: Any, key: str) -> list[Any]:

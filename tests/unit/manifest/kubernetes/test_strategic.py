@@ -20,6 +20,8 @@ POD: dict[str, Any] = {
         ({"containers": [{"name": "b", "image": "2"}]}, {"containers": [POD["containers"][0], {"name": "b", "image": "2"}]}),
         ({"containers": [{"name": "a", "$patch": "delete"}]}, {"containers": [{"name": "b"}]}),
         ({"containers": [{"name": "c"}, {"$patch": "replace"}]}, {"containers": [{"name": "c"}]}),
+        ({"containers": [{"name": "c"}]}, {"containers": [{"name": "c"}, *POD["containers"]]}),
+        ({"$setElementOrder/containers": [{"name": "b"}, {"name": "a"}]}, {"containers": POD["containers"][::-1]}),
         ({"tolerations": [{"key": "other"}]}, {"tolerations": [{"key": "other"}]}),
         ({"nodeSelector": {"zone": None}}, {"nodeSelector": {"disk": "ssd"}}),
         ({"nodeSelector": {"$patch": "replace", "new": "1"}}, {"nodeSelector": {"new": "1"}}),
@@ -42,7 +44,7 @@ def test_variables_of_one_container_are_merged_by_name() -> None:
 
 def test_lists_of_texts() -> None:
     assert strategic({"finalizers": ["a", "b"]}, {"$deleteFromPrimitiveList/finalizers": ["a"], "finalizers": ["c"]}) == {
-        "finalizers": ["b", "c"]
+        "finalizers": ["c", "b"]
     }
 
 

@@ -1,0 +1,105 @@
+"""Generated strategic merge patches give what `kubectl patch --local` gives, which runs the API server's code."""
+
+import json
+import shutil
+import subprocess
+from random import Random
+from typing import Any
+
+import pytest
+
+from tests.seeds import SEED
+from veil.manifest.kubernetes.strategic import strategic
+from veil.types import Obj
+
+pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="needs kubectl")
+
+PATCHES, OBJECTS = 24, 25
+"""One run of kubectl applies one patch to all objects."""
+
+CONTAINER = {"env": "name", "ports": "containerPort", "volumeMounts": "mountPath", "volumeDevices": "devicePath", "envFrom": ""}
+LISTS = {
+    "Pod": {
+        **dict.fromkeys(("containers", "initContainers", "volumes", "imagePullSecrets", "schedulingGates"), "name"),
+        "resourceClaims": "name",
+        "hostAliases": "ip",
+        "topologySpreadConstraints": "topologyKey",
+        "tolerations": "",
+    },
+    "Service": {"ports": "port"},
+    "metadata": {"ownerReferences": "uid"},
+    "containers": CONTAINER,
+    "initContainers": CONTAINER,
+}
+"""The lists in each part of an object, with their keys in Kubernetes' types. A list without a key is replaced."""
+
+
+def some_keys(random: Random, key: str) -> list[Any]:
+    numbers = random.sample(range(1, 7), random.randint(1, 5))
+    return [number if key.lower().endswith("port") else f"n{number}" for number in numbers]
+
+
+def stored_part(random: Random, part: str) -> Obj:
+    fields: Obj = {random.choice("ab"): random.randrange(100)}
+    for field, key in LISTS.get(part, {}).items():
+        if random.random() < 0.8:
+            names = some_keys(random, key)
+            if field in ("env", "ports") and random.random() < 0.2:
+                names.append(names[0])  # as one port for TCP and for UDP
+            fields[field] = [{key or "name": name} | stored_part(random, field) for name in names]
+    return fields
+
+
+def patch_part(random: Random, part: str) -> Obj:
+    fields: Obj = {random.choice("ab"): random.randrange(100)}
+    for field, key in LISTS.get(part, {}).items():
+        names = some_keys(random, key)
+        deleted = [name for name in names[1:] if key and random.random() < 0.3]
+        kept = [name for name in names if name not in deleted]
+        changed = [name for name in kept if random.random() < 0.7] or kept
+        form = random.choice(["merge", "order", "order", "repeat", "replace"]) if key else "merge"
+        if form == "repeat" and field not in LISTS:
+            changed = [*changed, changed[0]]
+        item_part = stored_part if form == "replace" else patch_part
+        fields[field] = [{key or "name": name} | item_part(random, field) for name in changed]
+        fields[field] += [{key: name, "$patch": "delete"} for name in deleted]
+        if form == "replace":
+            fields[field].append({"$patch": "replace"})
+        elif form == "order" and part not in ("containers", "initContainers"):  # a new container is taken as written
+            fields[f"$setElementOrder/{field}"] = [{key: name} for name in kept]
+    return fields
+
+
+def stored_object(random: Random, kind: str) -> Obj:
+    metadata = stored_part(random, "metadata") | {"name": "a", "finalizers": some_keys(random, ""), "labels": {"n1": "old"}}
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": stored_part(random, kind)}
+
+
+def generated_patch(random: Random, kind: str) -> Obj:
+    names = some_keys(random, "")
+    metadata = patch_part(random, "metadata") | {"finalizers": names, "labels": {"n1": None, names[0]: "new"}}
+    if len(names) > 2 and random.random() < 0.5:
+        metadata["$deleteFromPrimitiveList/finalizers"] = names[:1]
+        metadata |= {"$setElementOrder/finalizers": names[1:], "finalizers": names[2:]}
+    return {"metadata": metadata, "spec": patch_part(random, kind)}
+
+
+def without_directives(value: Any) -> Any:
+    """Returns the value without the directives that Kubernetes leaves in a new item. Veil drops them."""
+    if isinstance(value, list):
+        return [without_directives(item) for item in value if not (isinstance(item, dict) and "$patch" in item)]
+    return {key: without_directives(item) for key, item in value.items()} if isinstance(value, dict) else value
+
+
+@pytest.mark.parametrize("number", range(PATCHES))
+def test_a_patch_gives_what_kubectl_gives(number: int) -> None:
+    random, kind = Random(f"{SEED}/{number}"), "Pod" if number % 4 else "Service"
+    objects, patch = [stored_object(random, kind) for _ in range(OBJECTS)], generated_patch(random, kind)
+    command = ["kubectl", "patch", "--local", "-f", "-", "-p", json.dumps(patch), "-o", r'jsonpath={@}{"\n"}']
+    kubectl = subprocess.run(command, input="\n".join(map(json.dumps, objects)), capture_output=True, text=True, check=False)
+    assert kubectl.returncode == 0, kubectl.stderr
+    for obj, line in zip(objects, kubectl.stdout.splitlines(), strict=True):
+        ours, theirs = strategic(obj, patch), without_directives(json.loads(line))
+        for part in ("metadata", "spec"):
+            for field in sorted(ours[part] | theirs[part]):
+                assert ours[part].get(field) == theirs[part].get(field), f"{field}: {obj[part].get(field)}, {patch[part]}"
