@@ -11,7 +11,7 @@ from typing import Any
 import yaml
 from yaml.events import ScalarEvent
 
-from veil.manifest.parse import LOADER, documents
+from veil.manifest.parse import GIVEN_FILE, LOADER, documents
 from veil.manifest.values.located import Path
 from veil.manifest.values.scalars import WORDS
 
@@ -43,7 +43,7 @@ def read_otherwise(text: str | bytes, file: str) -> Iterator[str]:
 
 def _typed_by_field(text: str | bytes) -> Iterator[tuple[int, str]]:
     """Yields the line and text of each value that is no text."""
-    for located in documents(text):
+    for located in documents(text, limits=GIVEN_FILE):
         for path, typed in located.typed.items():
             if not isinstance(_at(located.value, path), str):
                 yield located.line_of(path), typed

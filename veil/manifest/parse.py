@@ -7,7 +7,7 @@ depth and expansion are bounded, and every field remembers the line that it stan
 
 import json
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 import yaml
 from yaml.events import (
@@ -39,34 +39,51 @@ LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAGS = {f"tag:yaml.org,2002:{name}": name for name in ("null", "bool", "int", "float", "str", "seq", "map")}
 
 
-def load(text: str | bytes, file: str = "") -> list[Located]:
+class FileLimits(NamedTuple):
+    """Says how much one file may hold, and what to do with a larger one."""
+
+    size_bytes: int
+    objects: int
+    values: int
+    hint: str = ""
+
+
+ANY_FILE = FileLimits(MANIFEST_MAX_BYTES, DOCUMENTS_MAX, NODES_MAX)
+"""A node parses others' files within these limits."""
+GIVEN_FILE = FileLimits(
+    32 << 20, 10_000, 1_000_000, "split the file, as `helm template --output-dir DIR` does, and use -R -f DIR"
+)
+"""A command parses its user's own files within these limits. One of them may hold a whole chart."""
+
+
+def load(text: str | bytes, file: str = "", *, limits: FileLimits = ANY_FILE) -> list[Located]:
     """Returns every document of ``text``. Raises what :func:`documents` does, and ManifestInvalid when there is none."""
-    found = documents(text, file)
+    found = documents(text, file, limits=limits)
     if not found:
         _fail("there is no object in it", file, 0)
     return found
 
 
-def documents(text: str | bytes, file: str = "") -> list[Located]:
+def documents(text: str | bytes, file: str = "", *, limits: FileLimits = ANY_FILE) -> list[Located]:
     """Returns every document of ``text`` that is not empty.
 
     Raises ManifestInvalid (with file and line) for what is not YAML, passes a limit or repeats a key.
     """
     data = text.encode(errors="surrogatepass") if isinstance(text, str) else text
-    if len(data) > MANIFEST_MAX_BYTES:
-        _fail(f"{len(data)} bytes, MANIFEST_MAX_BYTES is {MANIFEST_MAX_BYTES}", file, 0)
+    if len(data) > limits.size_bytes:
+        _fail(f"larger than {limits.size_bytes >> 20} MiB (MANIFEST_MAX_BYTES)", file, 0, limits.hint)
     try:
         decoded = data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         _fail(f"not UTF-8 text: byte {error.start} is 0x{data[error.start]:02x}", file, data[: error.start].count(b"\n") + 1)
     try:
-        return list(_Builder(decoded, file).documents())
+        return list(_Builder(decoded, file, limits).documents())
     except yaml.YAMLError as error:
         _fail(*_explain(error, decoded, file))
 
 
-def _fail(message: str, file: str, line: int) -> NoReturn:
-    raise ManifestInvalid([FieldError(path="", message=message, file=file, line=line)])
+def _fail(message: str, file: str, line: int, hint: str = "") -> NoReturn:
+    raise ManifestInvalid([FieldError(path="", message=message, file=file, line=line)], hint=hint)
 
 
 def _explain(error: yaml.YAMLError, text: str, file: str) -> tuple[str, str, int]:
@@ -85,9 +102,10 @@ def _explain(error: yaml.YAMLError, text: str, file: str) -> tuple[str, str, int
 class _Builder:
     """Turns events into values, one document after the other."""
 
-    def __init__(self, text: str, file: str) -> None:
+    def __init__(self, text: str, file: str, limits: FileLimits) -> None:
         self._events: Iterator[Event] = yaml.parse(text, Loader=LOADER)
         self._file = file
+        self._limits = limits
         self._nodes = 0
         self._lines: dict[Path, int] = {}
         self._typed: dict[Path, str] = {}
@@ -105,12 +123,12 @@ class _Builder:
             if value is None:
                 continue
             count += 1
-            if count > DOCUMENTS_MAX:
-                self._stop(f"more than DOCUMENTS_MAX={DOCUMENTS_MAX} objects", event)
+            if count > self._limits.objects:
+                self._stop(f"more than DOCUMENTS_MAX={self._limits.objects} objects", event, self._limits.hint)
             yield Located(_settled(value) if self._is_unsettled else value, self._file, self._lines, self._typed)
 
-    def _stop(self, message: str, event: Event) -> NoReturn:
-        _fail(message, self._file, _line(event))
+    def _stop(self, message: str, event: Event, hint: str = "") -> NoReturn:
+        _fail(message, self._file, _line(event), hint)
 
     def _value(self, event: Event, path: Path) -> Any:
         before = self._nodes
@@ -137,8 +155,8 @@ class _Builder:
 
     def _count(self, more: int, event: Event) -> None:
         self._nodes += more
-        if self._nodes > NODES_MAX:
-            self._stop(f"more than NODES_MAX={NODES_MAX} values (aliases expanded)", event)
+        if self._nodes > self._limits.values:
+            self._stop(f"more than NODES_MAX={self._limits.values} values (aliases expanded)", event, self._limits.hint)
 
     def _alias(self, event: AliasEvent, depth: int) -> Any:
         if event.anchor not in self._anchors:
@@ -205,7 +223,7 @@ class _Builder:
 
     def _scalar(self, event: ScalarEvent) -> Any:
         tag = self._tag(event, "null", "bool", "int", "float", "str")
-        if any("\ud800" <= character <= "\udfff" for character in event.value):
+        if not event.value.isascii() and any("\ud800" <= character <= "\udfff" for character in event.value):
             self._stop("half of a surrogate pair is not text", event)
         if tag == "str" or (event.style and not tag):
             return event.value

@@ -48,6 +48,7 @@ def converted(path: Path) -> "list[Converted]":
     """Returns the manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
     from veil.errors import ConfigInvalid
     from veil.manifest.compose.convert import convert as manifests_of
+    from veil.manifest.parse import MANIFEST_MAX_BYTES
 
     def look(beside: str) -> "Found":
         there = path.parent / Path(beside).expanduser()
@@ -60,7 +61,9 @@ def converted(path: Path) -> "list[Converted]":
         own = look(".env")
         variables = _variables(path.with_name(".env"), own, unset) if isinstance(own, bytes) else {}
         folder = str(path.parent.resolve())
-        return manifests_of(path.read_bytes(), str(path), look=look, variables=variables | os.environ, folder=folder, unset=unset)
+        with path.open("rb") as file:
+            text = file.read(MANIFEST_MAX_BYTES + 1)
+        return manifests_of(text, str(path), look=look, variables=variables | os.environ, folder=folder, unset=unset)
     except OSError as error:
         raise ConfigInvalid(f"{error.filename}: cannot be read: {error.strerror}", hint="name a compose file with -f") from error
 

@@ -6,7 +6,7 @@ from typing import IO
 from urllib.error import HTTPError
 
 from veil.errors import ConfigInvalid
-from veil.manifest.parse import MANIFEST_MAX_BYTES
+from veil.manifest.parse import GIVEN_FILE
 
 SCHEMES = ("http://", "https://")
 TIMEOUT_S = 20.0
@@ -28,7 +28,7 @@ def fetch(address: str) -> bytes:
     opener = urllib.request.build_opener(Redirects())
     try:
         with opener.open(address, timeout=TIMEOUT_S) as response:
-            data: bytes = response.read(MANIFEST_MAX_BYTES + 1)
+            data: bytes = response.read(GIVEN_FILE.size_bytes + 1)
             return data
     except (OSError, ValueError, HTTPException) as error:
         raise ConfigInvalid(f"{address}: cannot be read: {error}", hint="check the URL in a browser") from error

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 
@@ -26,6 +26,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
     from veil.manifest.dialects import read_otherwise
+    from veil.manifest.parse import GIVEN_FILE
     from veil.manifest.schemas import APPLIED_KINDS
     from veil.manifest.validation.validate import read_given
 
@@ -34,7 +35,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
     hint = ""
     for name, text in _texts(paths, recursive):
         try:
-            objects += read_given(text, name, kinds=APPLIED_KINDS, left_out=print_warning, rules=rules)
+            objects += read_given(text, name, kinds=APPLIED_KINDS, left_out=print_warning, rules=rules, limits=GIVEN_FILE)
             for difference in read_otherwise(text, name):
                 print_warning(difference)
         except ManifestInvalid as invalid:
@@ -122,27 +123,30 @@ def at_its_line(given: "GivenObject") -> Iterator[None]:
         raise AlreadyExists(f"{given.file}:{given.line}: {error.message}", hint=error.hint) from error
 
 
-def _texts(paths: Sequence[str], recursive: bool) -> list[tuple[str, bytes]]:
+def _texts(paths: Sequence[str], recursive: bool) -> Iterator[tuple[str, bytes]]:
+    """Yields the name and content of each file, so that only one is in memory."""
     from veil.manifest.bundled import look_up
     from veil.manifest.parse import SUFFIXES
 
-    files: list[tuple[str, bytes]] = []
+    sources: list[str | Path] = []
     for path in paths:
-        if path == STDIN:
-            files.append(("<stdin>", sys.stdin.buffer.read()))
-            continue
-        if path.lower().startswith(("http://", "https://")):
+        if path == STDIN or path.lower().startswith(("http://", "https://")):
+            sources.append(path)
+        elif files := _files(look_up(Path(path)), recursive):
+            sources += files
+        else:
+            raise ConfigInvalid(f"{path}: no manifest in it", hint=f"manifests end with {', '.join(SUFFIXES)}")
+    if len(sources) > FILES_MAX:
+        raise ConfigInvalid(f"{len(sources)} files are too many: FILES_MAX is {FILES_MAX}", hint="apply them in parts")
+    for source in sources:
+        if isinstance(source, Path):
+            yield str(source), _read(source)
+        elif source == STDIN:
+            yield "<stdin>", _within_limit(sys.stdin.buffer)
+        else:
             from veil.cli.objects.manifest_urls import fetch
 
-            files.append((path, fetch(path)))
-            continue
-        found = _files(look_up(Path(path)), recursive)
-        if not found:
-            raise ConfigInvalid(f"{path}: no manifest in it", hint=f"manifests end with {', '.join(SUFFIXES)}")
-        files += [(str(file), _read(file)) for file in found]
-    if len(files) > FILES_MAX:
-        raise ConfigInvalid(f"{len(files)} files are too many: FILES_MAX is {FILES_MAX}", hint="apply them in parts")
-    return files
+            yield source, fetch(source)
 
 
 def _files(path: Path, recursive: bool) -> list[Path]:
@@ -154,9 +158,17 @@ def _files(path: Path, recursive: bool) -> list[Path]:
     return sorted(file for file in found if file.suffix in SUFFIXES and file.is_file())
 
 
+def _within_limit(stream: BinaryIO) -> bytes:
+    """Reads what a file may hold, and one byte more for the parser to refuse. A pipe has no size to ask for."""
+    from veil.manifest.parse import GIVEN_FILE
+
+    return stream.read(GIVEN_FILE.size_bytes + 1)
+
+
 def _read(path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        with path.open("rb") as file:
+            return _within_limit(file)
     except OSError as error:
         raise ConfigInvalid(
             f"{path}: cannot be read: {error.strerror}", hint="name a manifest, a directory, a URL, or -"

@@ -16,7 +16,7 @@ from veil.manifest.fates.marks import Effect
 from veil.manifest.fates.verdicts import Verdict, verdicts_on
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
-from veil.manifest.parse import load
+from veil.manifest.parse import ANY_FILE, FileLimits, load
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, ROLE_KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
 from veil.manifest.validation.quick_check import conforms
@@ -118,6 +118,7 @@ def read_given(
     kinds: Sequence[str] = KINDS,
     left_out: Callable[[str], None] | None = None,
     rules: bool = True,
+    limits: FileLimits = ANY_FILE,
 ) -> list[GivenObject]:
     """Returns the valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
 
@@ -128,7 +129,7 @@ def read_given(
     errors: list[FieldError] = []
     faulty: list[object] = []
     seen: dict[tuple[str, str, str], int] = {}
-    for located in (one for document in load(text, file) for one in document.listed()):
+    for located in (one for document in load(text, file, limits=limits) for one in document.listed()):
         kind = _kind_of(located)
         if left_out is not None and isinstance(kind, str) and kind in NEEDLESS and kind not in kinds:
             left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))

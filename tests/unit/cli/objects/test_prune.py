@@ -17,7 +17,7 @@ from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress, with_endin
 from tests.unit.cli.invocation import Veil
 from veil.cli.objects.manifest_urls import Redirects
 from veil.client.kinds import WORKLOADS
-from veil.manifest.parse import MANIFEST_MAX_BYTES
+from veil.manifest.parse import GIVEN_FILE
 from veil.manifest.schemas import ANCHORED_KINDS
 
 
@@ -136,7 +136,7 @@ def site() -> Iterator[str]:
         def do_GET(self) -> None:
             found = {
                 "/web.yaml": (200, yaml.safe_dump(a_workload("web")).encode()),
-                "/large": (200, b"#" * (MANIFEST_MAX_BYTES + 9)),
+                "/large": (200, b"#" * (GIVEN_FILE.size_bytes + 9)),
             }
             moved = {"/moved": "/web.yaml", "/file": "file:///etc/hostname"}
             code, body = found.get(self.path, (302 if self.path in moved else 404, b""))
