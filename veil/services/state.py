@@ -161,8 +161,8 @@ class Meeting(msgspec.Struct, frozen=True, kw_only=True):
     token: bytes
 
 
-class SiteRoute(msgspec.Struct, frozen=True):
-    """A path of a site, and where requests for it go."""
+class SiteRoute(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A path of a site, and where requests for it go. Defaults are omitted, so that an older carrier computes the same mark."""
 
     path: str
     exact: bool
@@ -171,6 +171,10 @@ class SiteRoute(msgspec.Struct, frozen=True):
     """The service that gets the requests, as ``namespace/name``."""
     port: int
     """The service's port; 0 where it has no such port."""
+    weight: int = 1
+    """Routes of one site with the same path share its requests in proportion to this."""
+    by_suffix: bool = False
+    """True if it serves every host that the site's wildcard is a suffix of, as an HTTPRoute does."""
 
 
 class Site(msgspec.Struct, frozen=True, kw_only=True):

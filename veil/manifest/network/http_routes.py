@@ -66,8 +66,8 @@ def broken(ingress: Obj) -> Iterator[tuple[Path, str]]:
             yield from (((*path, name), f"is not supported: {why}") for name, why in _LACKING.items() if part.get(name))
             if namespace and part.get("namespace", namespace) != namespace:
                 yield (*path, "namespace"), "is not supported: put the route into the namespace of its Service"
-        if len(_weighted(rule)) != 1 and not rule.get("filters"):
-            yield (*where, "backendRefs"), "needs exactly one Service with a weight above 0: let it select all the pods"
+        if not _weighted(rule) and not rule.get("filters"):
+            yield (*where, "backendRefs"), "needs a Service with a weight above 0"
 
 
 def remarks(ingress: Obj) -> Iterator[tuple[Path, str]]:
@@ -81,17 +81,22 @@ def remarks(ingress: Obj) -> Iterator[tuple[Path, str]]:
 
 
 def with_rules(ingress: Obj) -> Obj:
-    """Returns a valid Ingress with the rules and the certificate that its route stands for, if it has one."""
+    """Returns a valid Ingress with the rules and the certificate that its route stands for, if it has one.
+
+    Each of its paths has ``backends``, with weights, in place of one ``backend``.
+    """
     if not holds(ingress):
         return ingress
     spec = dict(ingress["spec"])
-    route, backends = spec.pop(ROUTE), dict[tuple[str, bool], Obj]()
+    route, backends = spec.pop(ROUTE), dict[tuple[str, bool], list[Obj]]()
     for rule in route["rules"]:
-        (service,) = _weighted(rule)
+        shares = [
+            {"service": {"name": service["name"], "port": {"number": service["port"]}}, "weight": service.get("weight", 1)}
+            for service in _weighted(rule)
+        ]
         for path in (match.get("path", {}) for match in rule.get("matches") or [{}]):
-            backend = {"service": {"name": service["name"], "port": {"number": service["port"]}}}
-            backends.setdefault((path.get("value", "/"), path.get("type") == "Exact"), backend)  # the first rule wins
-    paths = [{"path": path, "pathType": "Exact" if exact else "Prefix", "backend": to} for (path, exact), to in backends.items()]
+            backends.setdefault((path.get("value", "/"), path.get("type") == "Exact"), shares)  # the first rule wins
+    paths = [{"path": path, "pathType": "Exact" if exact else "Prefix", "backends": to} for (path, exact), to in backends.items()]
     spec["rules"] = [{"host": host, "http": {"paths": paths}} for host in route.get("hostnames") or [""]]
     spec["tls"] = [{"secretName": f"{ingress['metadata']['name']}-tls"}] if "issuer" in spec else []
     return {**ingress, "spec": spec}

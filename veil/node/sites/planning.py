@@ -6,6 +6,8 @@ A host name belongs to one namespace: to the one that has it already, else to th
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from msgspec import structs
+
 from veil.errors import InvalidInput
 from veil.manifest.network import http_routes
 from veil.manifest.network.ingresses import broken, hosts
@@ -61,7 +63,7 @@ def planned(
     ordered = [http_routes.with_rules(one) for one in listed if is_sound(one)]
     holders = _holders(ordered, held)
     problems: dict[Key, list[Problem]] = {key_of(one): [MALFORMED] for one in listed} | {key_of(one): [] for one in ordered}
-    ways: dict[str, dict[tuple[str, bool], SiteRoute]] = {}
+    ways: dict[str, dict[tuple[str, bool], list[SiteRoute]]] = {}
     certified: dict[str, dict[str, None]] = {}
     redirected, proven = set[str](), set[str]()
     for one in ordered:
@@ -71,14 +73,7 @@ def planned(
         for host in claims(spec):
             if host in taken:
                 continue
-            known = ways.setdefault(host, {})
-            for way in _ways(spec, host, namespace, find):
-                if known.setdefault((way.path, way.exact), way) != way:
-                    found.append(Problem("PathTaken", f"another Ingress has {host}{way.path}"))
-                elif not way.port:
-                    found.append(
-                        Problem("BackendMissing", f"{way.service.partition('/')[2]} does not exist, or has no such port")
-                    )
+            found += _add_ways(ways.setdefault(host, {}), _ways(spec, host, namespace, find), host)
         for entry in spec.get("tls") or ():
             named = [host for host in entry.get("hosts") or hosts(spec) if host not in taken]
             proven |= {*named} if "issuer" in spec else set()
@@ -96,7 +91,7 @@ def planned(
         Site(
             host=host,
             namespace=holders[host],
-            ways=tuple(below.values()),
+            ways=tuple(way for shares in below.values() for way in shares),
             redirect=host in redirected,
             thumbprint=thumbprints.get(holders[host], "") if host in proven else "",
         )
@@ -135,22 +130,49 @@ def _holders(ordered: Sequence[Obj], held: Mapping[str, str]) -> dict[str, str]:
     return found
 
 
-def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[SiteRoute]:
-    """Of one host. What no path of it is for goes to the default backend."""
+def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[list[SiteRoute]]:
+    """Yields the routes that share each path of one host. What no path is for goes to the default backend."""
     rules = [rule for rule in spec.get("rules") or () if rule.get("host", "") == host]
     found = [path for rule in rules for path in (rule.get("http") or {}).get("paths") or ()]
     is_whole = any(path.get("path", "/") == "/" and path.get("pathType") != "Exact" for path in found)
     if "defaultBackend" in spec and not is_whole and (rules or not spec.get("rules")):
         found.append({"backend": spec["defaultBackend"]})
     for path in found:
-        service = path["backend"]["service"]
-        try:
-            port = _port(
-                service["port"], find("Service", namespace, service["name"]), find("Workload", namespace, service["name"])
+        backends = path.get("backends") or [path["backend"]]
+        yield [
+            SiteRoute(
+                path.get("path", "/"),
+                path.get("pathType") == "Exact",
+                f"{namespace}/{backend['service']['name']}",
+                _backend_port(backend["service"], namespace, find),
+                weight=int(backend["weight"]) if len(backends) > 1 else 1,
+                by_suffix="backends" in path and host[:1] in ("", "*"),
             )
-        except (AttributeError, KeyError, TypeError, ValueError):
-            port = 0  # nobody checked what it leads to
-        yield SiteRoute(path.get("path", "/"), path.get("pathType") == "Exact", f"{namespace}/{service['name']}", port)
+            for backend in backends
+        ]
+
+
+def _add_ways(known: dict[tuple[str, bool], list[SiteRoute]], wanted: Iterable[list[SiteRoute]], host: str) -> list[Problem]:
+    """Adds the paths that are free to ``known``, and returns the problems."""
+    problems = []
+    for shares in wanted:
+        first = shares[0]
+        served = known.setdefault((first.path, first.exact), shares)
+        if [structs.replace(way, by_suffix=first.by_suffix) for way in served] != shares:
+            problems.append(Problem("PathTaken", f"another Ingress has {host}{first.path}"))
+            continue
+        if first.by_suffix:  # an Ingress that says the same does not narrow the route
+            known[first.path, first.exact] = shares
+        missing = [way.service.partition("/")[2] for way in shares if not way.port]
+        problems += [Problem("BackendMissing", f"{name} does not exist, or has no such port") for name in missing]
+    return problems
+
+
+def _backend_port(service: Obj, namespace: str, find: Find) -> int:
+    try:
+        return _port(service["port"], find("Service", namespace, service["name"]), find("Workload", namespace, service["name"]))
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return 0  # nobody checked what it leads to
 
 
 def _port(wanted: Obj, service: Obj | None, workload: Obj | None) -> int:

@@ -4,12 +4,13 @@ haproxy looks a host up in one table and the path below it in two others. So rul
 a user wrote stands where it could be a directive. Its worker lives in a directory in which there is nothing but sockets, one
 for each port of a service, and is nobody outside.
 
-Source: https://docs.haproxy.org/2.6/configuration.html. The longest entry of a ``map_beg`` that fits is found first.
+Source: https://docs.haproxy.org/2.6/configuration.html. The longest entry of a ``map_beg`` that fits is found first; of a
+``map_end``, the first in the file.
 """
 
 import hashlib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,6 +21,7 @@ from veil.services.state import CarrierState, Site, SiteRoute
 CONFIGURATION, CERTIFICATES = "haproxy.cfg", "certificates.list"
 HOSTS, CHALLENGES, REDIRECTS = "hosts.map", "challenges.map", "redirects.map"
 EXACT, PREFIX = "exact.map", "prefix.map"
+SUFFIXES, WIDER = "suffixes.map", "wider.map"
 SOCKETS = "sockets"
 """The directory in which the worker lives."""
 
@@ -42,6 +44,11 @@ NOBODY = "nobody"
 """This backend gets the routes that lead to no existing port."""
 
 ANY_HOST = "*"
+
+_BY_SUFFIX = "s"
+"""After a site's number, this names those of its routes that match hosts by suffix."""
+
+_NO_SERVICE = 'http-request return status 503 content-type text/plain string "There is no such service.\\n"'
 
 
 _HOST = re.compile(r"((\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?")
@@ -72,11 +79,7 @@ def files(
     found = {CONFIGURATION: _configuration(state, directory, ports, user, has_ipv6)}
     numbers = {site: str(number) for number, site in enumerate(state.sites)}
     found[HOSTS] = _table((site.host or ANY_HOST, number) for site, number in numbers.items())
-    routes = [(number, route) for site, number in numbers.items() for route in site.ways]
-    found[EXACT] = _table((number + route.path, _backend(route)) for number, route in routes if route.exact)
-    found[PREFIX] = _table(
-        (number + route.path.rstrip("/") + "/", _backend(route)) for number, route in routes if not route.exact
-    )
+    found |= _path_tables(numbers) | _wildcard_tables(numbers)
     found[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
     found[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
     certificates = {f"{_digest(one.pem)}.pem": one for one in state.certificates}
@@ -95,8 +98,67 @@ def _is_sound(site: Site) -> bool:
     return paths and bool(_HOST.fullmatch(site.host) and _PROOF.fullmatch(site.thumbprint))
 
 
-def _backend(route: SiteRoute) -> str:
-    return socket_of(route) if route.port else NOBODY
+def _path_tables(numbers: dict[Site, str]) -> dict[str, str]:
+    exact, prefixes = [], []
+    for site, number in numbers.items():
+        for shares in _by_path(site):
+            route = shares[0]
+            for name in (number, number + _BY_SUFFIX) if route.by_suffix else (number,):
+                if route.exact:
+                    exact.append((name + route.path, _backend(shares)))
+                else:
+                    prefixes.append((name + route.path.rstrip("/") + "/", _backend(shares)))
+    return {EXACT: _table(exact), PREFIX: _table(prefixes)}
+
+
+def _wildcard_tables(numbers: dict[Site, str]) -> dict[str, str]:
+    """Returns the wildcards by their suffixes, and for each site the next wider one, which gets what no path matches.
+
+    That is one of the same namespace: no other may answer under a site's name.
+    """
+    wildcards = {(site.namespace, site.host): number + _BY_SUFFIX for site, number in numbers.items() if _matches_by_suffix(site)}
+    suffixes = [(host.removeprefix("*"), name) for (_, host), name in wildcards.items() if host]
+    wider = []
+    for site, number in numbers.items():
+        parts = site.host.split(".")
+        for host in (*(".".join(["*", *parts[start:]]) for start in range(1, len(parts))), ""):
+            if host != site.host and (name := wildcards.get((site.namespace, host))):
+                wider += [(number, name), (number + _BY_SUFFIX, name)]
+                break
+    return {SUFFIXES: _table(sorted(suffixes, key=lambda line: -len(line[0]))), WIDER: _table(wider)}
+
+
+def _matches_by_suffix(site: Site) -> bool:
+    return any(route.by_suffix for route in site.ways)
+
+
+def _by_path(site: Site) -> Iterable[list[SiteRoute]]:
+    """Returns the routes that share each path."""
+    shares: dict[tuple[str, bool], list[SiteRoute]] = {}
+    for route in site.ways:
+        shares.setdefault((route.path, route.exact), []).append(route)
+    return shares.values()
+
+
+def _backend(shares: Sequence[SiteRoute]) -> str:
+    if len(shares) > 1:
+        return _digest(" ".join(f"{socket_of(route)}*{route.weight}" for route in shares))
+    return socket_of(shares[0]) if shares[0].port else NOBODY
+
+
+def _split(shares: Sequence[SiteRoute]) -> Iterator[str]:
+    """Yields a backend that draws a service for each request. haproxy's own weights end at 256, and a route's at a million."""
+    yield f"backend {_backend(shares)}"
+    yield f"    http-request set-var(txn.draw) rand({sum(route.weight for route in shares)})"
+    start = 0
+    for route in sorted(shares, key=lambda route: route.port):  # haproxy wants its own answers before the servers
+        is_drawn = f"if {{ var(txn.draw) -m int {start}:{start + route.weight - 1} }}"
+        if route.port:
+            yield f"    use-server from{start} {is_drawn}"
+            yield f"    server from{start} unix@/{socket_of(route)}"
+        else:
+            yield f"    {_NO_SERVICE} {is_drawn}"
+        start += route.weight
 
 
 def _digest(text: str) -> str:
@@ -121,7 +183,16 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
     binds += [f"bind :::{port} v6only{how}" for port, how in open_ports if has_ipv6]
     port = "" if ports.https == 443 else f":{ports.https}"
     challenge = "{ path -m reg ^/\\.well-known/acme-challenge/[-_A-Za-z0-9]+$ }"
-    backends = {_backend(route) for site in state.sites for route in site.ways if route.port}
+    splits = {_backend(shares): shares for site in state.sites for shares in _by_path(site) if len(shares) > 1}
+    backends = {socket_of(route) for site in state.sites for route in site.ways if route.port}
+    unrouted = "if !{ var(txn.to) -m found }"
+    by_path = [
+        f"    http-request set-var(txn.key) var(txn.site),concat(,txn.path) {unrouted}",
+        f"    http-request set-var(txn.to) var(txn.key),{look_up(EXACT)} {unrouted}",
+        f"    http-request set-var(txn.to) var(txn.key),concat(/),map_beg({directory / PREFIX}) {unrouted}",
+    ]
+    by_wider_site = [f"    http-request set-var(txn.site) var(txn.site),{look_up(WIDER)} {unrouted}", *by_path]
+    wildcard_depths = {site.host.count(".") for site in state.sites if _matches_by_suffix(site)}
     return _GLOBAL.format(sockets=directory / SOCKETS, uid=user[0], gid=user[1], connections=CONNECTIONS_MAX) + "\n".join(
         [
             "frontend sites",
@@ -138,14 +209,13 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
             f"    http-request set-var(txn.site) var(txn.host),{look_up(HOSTS)}",
             f'    http-request set-var(txn.site) var(txn.host),regsub("^[^.]*","*"),{look_up(HOSTS)}'
             " if !{ var(txn.site) -m found }",
+            f"    http-request set-var(txn.site) var(txn.host),map_end({directory / SUFFIXES}) if !{{ var(txn.site) -m found }}",
             f"    http-request set-var(txn.site) str({ANY_HOST}),{look_up(HOSTS)} if !{{ var(txn.site) -m found }}",
             f"    http-request redirect code 308 location https://%[var(txn.host)]{port}%[pathq]"
             f" if !{{ ssl_fc }} {{ var(txn.site),{look_up(REDIRECTS)} -m found }}",
             "    http-request set-var(txn.path) path",
-            "    http-request set-var(txn.key) var(txn.site),concat(,txn.path)",
-            f"    http-request set-var(txn.to) var(txn.key),{look_up(EXACT)}",
-            f"    http-request set-var(txn.to) var(txn.key),concat(/),map_beg({directory / PREFIX})"
-            " if !{ var(txn.to) -m found }",
+            *by_path,
+            *by_wider_site * len(wildcard_depths),
             '    http-request return status 404 content-type text/plain string "Nobody serves this address.\\n"'
             " if !{ var(txn.to) -m found }",
             "    http-request set-header X-Forwarded-For %[src]",
@@ -159,8 +229,9 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
             "    http-request del-header ^x.*_ -m reg",  # and X_Real_IP for X-Real-IP
             "    use_backend %[var(txn.to)]",
             f"backend {NOBODY}",
-            '    http-request return status 503 content-type text/plain string "There is no such service.\\n"',
+            f"    {_NO_SERVICE}",
             *(f"backend {name}\n    server services unix@/{name}" for name in sorted(backends)),
+            *(line for shares in splits.values() for line in _split(shares)),
             "",
         ]
     )

@@ -52,7 +52,7 @@ def test_an_issuer_is_asked_for_its_hosts() -> None:
         ("{ path:", "{ headers: [{ name: key, value: secret }], path:", r"8: spec.rules\[0\].matches\[0\].headers: is not"),
         ("weight: 1", "filters: [{ type: ExtensionRef }]", "changes no request"),
         ("Exact", "RegularExpression", "PathPrefix"),
-        ("weight: 0", "weight: 5", "exactly one Service"),
+        ("weight: 1", "weight: 0", "a weight above 0"),
         ("page, namespace: default", "page, namespace: other", "namespace of its Service"),
     ],
 )
