@@ -30,8 +30,8 @@ from veil.gitops.cluster import Cluster, SyncApi, owned_by
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 from veil.gitops.unforeseen import foreseen
+from veil.kube_rules.duration import parse_duration
 from veil.loops import Backoff, jittered
-from veil.manifest.values.duration import parse_duration
 from veil.manifest.withheld import withheld_from
 from veil.setting_values import hosts, paths
 from veil.types import Random, SystemRandom, metadata_of, rfc3339

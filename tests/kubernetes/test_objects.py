@@ -16,9 +16,9 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.unit.pods.objects.every_field import EVERYTHING_HERE, OBJECTS, every_field
 from tests.unit.pods.objects.instances import HERE, container, instance_of, pod_of, rendered, workload
 from veil.client import requests
+from veil.kube_rules.quantity import parse_bytes, parse_cpu
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.validation.validate import read
-from veil.manifest.values.quantity import parse_bytes, parse_cpu
 from veil.pods.kinds import CLAIMS, CONTROLLERS, JOBS, PODS, QUOTAS, SECRETS
 from veil.pods.marks import INSTANCE
 from veil.pods.namespace import KubernetesNamespace

@@ -13,7 +13,7 @@ from veil.agent.machine.promises import NOTHING
 from veil.client.mirror import Mirror
 from veil.config import KubernetesSettings
 from veil.errors import Forbidden
-from veil.manifest.values.quantity import parse_cpu
+from veil.kube_rules.quantity import parse_cpu
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.marks import OWNER_NAME, instance_annotations, instance_labels
 from veil.pods.namespace import KubernetesNamespace

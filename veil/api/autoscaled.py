@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 
 from veil.channel.remarks import remark
+from veil.kube_rules.selectors import dig
 from veil.manifest.autoscalers import KIND, scaling
-from veil.manifest.values.selectors import dig
 from veil.manifest.withheld import withheld_from
 from veil.store.objects import ObjectStore
 from veil.types import Obj

@@ -9,13 +9,13 @@ from typing import NamedTuple
 from uuid import UUID
 
 from veil.errors import FieldError, Forbidden, ManifestInvalid
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.claims import address_of
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
 from veil.manifest.steering import has_data, keeps_claims
 from veil.manifest.validation.rules import Broken
 from veil.manifest.values.located import Path, path_text
-from veil.manifest.values.quantity import parse_bytes
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 

@@ -40,20 +40,20 @@ from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from veil.gitops.editors import is_marked
 from veil.gitops.finalizer import terminating, with_finalizer
+from veil.kube_rules import patches
+from veil.kube_rules.selectors import Match, lasting, selector
+from veil.kube_rules.strategic import strategic as strategic_merge
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
-from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation import secret_reach
-from veil.manifest.values import patches
 from veil.manifest.values.located import as_is
-from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of, is_waiting, of_programs

@@ -22,7 +22,7 @@ from veil.api.status import status_of
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
 from veil.errors import InvalidInput, VeilError
-from veil.manifest.values.selectors import Match
+from veil.kube_rules.selectors import Match
 from veil.rollout.instance import PLAN_HEADER, can_change_plan
 from veil.store.objects import Gone, ObjectStore, WatchEvent
 from veil.types import Obj

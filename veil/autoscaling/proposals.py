@@ -10,8 +10,8 @@ from fractions import Fraction
 from math import ceil
 
 from veil.autoscaling.readings import ReplicaLoad
+from veil.kube_rules.quantity import format_bytes, format_cpu
 from veil.manifest.autoscalers import FIELDS, MEASURED, PARSERS, tolerance_milli
-from veil.manifest.values.quantity import format_bytes, format_cpu
 from veil.types import Obj
 
 Requests = Mapping[str, Mapping[str, int]]

@@ -10,9 +10,9 @@ from veil.errors import ConfigInvalid, ManifestInvalid, VeilError
 from veil.fhe.circuits.spec import CircuitSpec, Parameters, Profile, epoch_circuits
 from veil.fhe.encoding import Encoding, Name, default_encoding, parse_encoding, sized
 from veil.fhe.keys.ceremony_plan import make_plan
+from veil.kube_rules.quantity import parse_bytes, parse_count, parse_cpu
 from veil.manifest.parse import load
 from veil.manifest.validation.validate import default, validate
-from veil.manifest.values.quantity import parse_bytes, parse_count, parse_cpu
 
 Mode = Literal["threshold", "designated"]
 

@@ -81,15 +81,13 @@ def selector_option(function: F) -> F:
 
 def parse_duration(text: str) -> float:
     """Returns seconds of a text such as 90, 30s, 5m, 1h, 500ms. Raises ConfigInvalid."""
-    import re
+    from veil.errors import ConfigInvalid, InvalidInput
+    from veil.kube_rules import duration
 
-    from veil.errors import ConfigInvalid
-
-    units = {"": 1.0, "ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
-    pieces = re.findall(r"([0-9]+(?:\.[0-9]+)?)(ms|s|m|h|d|)", text)
-    if not pieces or "".join(number + unit for number, unit in pieces) != text:
-        raise ConfigInvalid(f"{text!r} is not a duration", hint="for example 30s, 5m, 1h30m")
-    return sum(float(number) * units[unit] for number, unit in pieces)
+    try:
+        return duration.parse_duration(text, units=(*duration.UNITS, "d", ""))
+    except InvalidInput:
+        raise ConfigInvalid(f"{text!r} is not a duration", hint="for example 30s, 5m, 1h30m") from None
 
 
 def is_bare_name(words: tuple[str, ...]) -> bool:

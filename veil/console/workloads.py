@@ -14,11 +14,11 @@ from veil.client.rollouts import restart_change, revision_kinds, revisions_in, r
 from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, Unavailable, VeilError
+from veil.kube_rules.selectors import dig
 from veil.manifest.autoscalers import metrics_of, scales
 from veil.manifest.claims import claims_in
 from veil.manifest.kubernetes import daemonsets, deployments, statefulsets
 from veil.manifest.network.services import listed
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 PATH = "/workload/{namespace}/{name}"

@@ -5,7 +5,7 @@ editor's. Only GitSources keep the label, so a source inherits it from the one t
 """
 
 from veil.gitops.nested import PERSONAL
-from veil.manifest.values.selectors import dig
+from veil.kube_rules.selectors import dig
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.kube_rules.strategic import MERGE_KEYS
 from veil.manifest.fates.judging import misspelt
-from veil.manifest.kubernetes.strategic import MERGE_KEYS
 from veil.types import Obj
 
 FIELD_DEPTH_MAX = 64

@@ -7,11 +7,11 @@ such a chart has to stay installable.
 from collections.abc import Iterable, Iterator
 
 from veil.errors import InvalidInput
+from veil.kube_rules.quantity import parse_bytes, parse_cpu
+from veil.kube_rules.selectors import dig
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes import deployments, statefulsets
 from veil.manifest.values.located import Path
-from veil.manifest.values.quantity import parse_bytes, parse_cpu
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 KIND = "HorizontalPodAutoscaler"

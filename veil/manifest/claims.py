@@ -7,9 +7,9 @@ names, as in Kubernetes, and outlive the workload.
 import uuid
 from collections.abc import Iterable, Iterator
 
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import ORIGIN, origin_of, places_of
-from veil.manifest.values.quantity import parse_bytes
 from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 

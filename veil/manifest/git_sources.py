@@ -9,8 +9,8 @@ from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
 from veil.errors import InvalidInput
+from veil.kube_rules.duration import parse_duration
 from veil.manifest.validation.explain import MASK
-from veil.manifest.values.duration import parse_duration
 from veil.manifest.values.located import Path
 from veil.types import Obj
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from veil.manifest.values.quantity import parse_bytes, parse_cpu
+from veil.kube_rules.quantity import parse_bytes, parse_cpu
 
 _PARSERS: Mapping[str, Callable[[Any], int]] = {"cpu": parse_cpu, "memory": parse_bytes}
 

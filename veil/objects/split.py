@@ -9,6 +9,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
 from veil.errors import InvalidInput
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.placement import PlacementRules, rules_of, with_rules
 from veil.manifest.records import record_of
@@ -28,7 +29,6 @@ from veil.manifest.values.container_resources import (
     with_resources,
     written_in,
 )
-from veil.manifest.values.quantity import parse_bytes
 from veil.objects.metadata.notes import ObjectNotes
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources

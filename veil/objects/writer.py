@@ -20,6 +20,7 @@ from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotF
 from veil.gitops import finalizer
 from veil.homes.acting import ActingHome
 from veil.identity import Identity, parse_peer_id, peer_id_text
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.ending import WorkOutcome, ended
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.machine_needs import with_contents, with_digests
@@ -28,7 +29,6 @@ from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.sidecars import lasting
-from veil.manifest.values.quantity import parse_bytes
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.announcing import Announcing

@@ -5,7 +5,7 @@ They name their limits: a quota on limits refuses a container without them, and 
 
 from collections.abc import Mapping
 
-from veil.manifest.values.quantity import parse_cpu
+from veil.kube_rules.quantity import parse_cpu
 from veil.types import Obj
 
 

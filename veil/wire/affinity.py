@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Literal
 
+from veil.kube_rules.selectors import satisfies
 from veil.wire.codec import Message
 
 
@@ -15,8 +16,7 @@ class LabelTest(Message, frozen=True):
 
     def passes(self, labels: Mapping[str, str]) -> bool:
         """True if a node with these ``labels`` meets the demand. As in Kubernetes, one that lacks the label passes NotIn."""
-        is_found = labels.get(self.key) in self.values if self.operator in ("In", "NotIn") else self.key in labels
-        return is_found == (self.operator in ("In", "Exists"))
+        return satisfies(labels.get(self.key), self.operator, self.values)
 
 
 NodeAffinity = tuple[tuple[LabelTest, ...], ...]

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.seeds import SEED
-from veil.manifest.kubernetes.strategic import strategic
+from veil.kube_rules.strategic import strategic
 from veil.types import Obj
 
 pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="needs kubectl")

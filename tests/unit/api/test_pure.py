@@ -28,11 +28,11 @@ from veil.errors import (
     NotFound,
     VeilError,
 )
+from veil.kube_rules import patches
+from veil.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
 from veil.manifest.schemas import KINDS as SCHEMA_KINDS
 from veil.manifest.schemas import schema
 from veil.manifest.validation.validate import default
-from veil.manifest.values import patches
-from veil.manifest.values.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
 from veil.objects.assemble import assemble
 from veil.objects.canonical import make_envelope
 from veil.objects.placements import placements

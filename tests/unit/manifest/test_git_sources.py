@@ -6,9 +6,9 @@ import pytest
 
 from tests.doubles.api import a_gitsource
 from veil.errors import InvalidInput, ManifestInvalid
+from veil.kube_rules.duration import parse_duration
 from veil.manifest.git_sources import masked, masked_beside, unmasked
 from veil.manifest.validation.validate import default, validate_object
-from veil.manifest.values.duration import parse_duration
 
 SECRET = "s3cr%t/tok"
 IN_URL = "spec.url: must have no user, password or token"

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 import yaml
 
-from veil.agent.plan.expansion import environment
 from veil.agent.plan.references import MISSING, in_place
 from veil.errors import ManifestInvalid
+from veil.kube_rules.expansion import environment
 from veil.manifest.references import gathered, missing, references
 from veil.manifest.validation.validate import read
 from veil.types import Obj

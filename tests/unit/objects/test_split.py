@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from veil.errors import ManifestInvalid
+from veil.kube_rules.quantity import QUANTITY_MAX_CHARS, format_bytes, format_cpu
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.manifest.values.container_resources import PARSERS
-from veil.manifest.values.quantity import QUANTITY_MAX_CHARS, format_bytes, format_cpu
 from veil.objects.split import ObjectParts, join, split
 from veil.types import Figures
 from veil.wire.codec import ExtensibleMessage, decode, encode

@@ -9,19 +9,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.virtual_node.bound_pods import UID, FaultyApi, bound_pod
-from veil.agent.plan.expansion import expanded
 from veil.client.api import ApiClient
 from veil.errors import InvalidInput
+from veil.kube_rules.expansion import expanded, literal
+from veil.kube_rules.quantity import amount
 from veil.types import Obj
 from veil.virtual_node.kinds import DRIVER, remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork
 from veil.virtual_node.pods.pools import pool_labels, wanted_pools
-from veil.virtual_node.quantities import amount
 from veil.virtual_node.settings import OpenedNamespace, PoolValues, VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit
 from veil.virtual_node.translation.remote_pod import remote_pod
 from veil.virtual_node.translation.sources import ANY_HOST, gather
-from veil.virtual_node.translation.variables import escaped
 
 SETTINGS = VirtualNodeSettings(namespaces={"shop": OpenedNamespace("any")}, budget={"cpu": 4})
 NETWORK = PodNetwork(address="192.0.2.7", spec={}, token="dummy", authority="the stand-in's")
@@ -96,7 +95,7 @@ async def test_variables_arrive_as_a_kubelet_computes_them() -> None:
 
 @given(st.text("$()A", max_size=12))
 def test_the_host_changes_no_escaped_text(text: str) -> None:
-    assert expanded(escaped(text), {"A": "again"}) == text
+    assert expanded(literal(text), {"A": "again"}) == text
 
 
 async def test_the_service_accounts_files_are_the_stand_ins() -> None:

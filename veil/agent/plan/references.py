@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from veil.agent.plan import addresses, resource_fields
-from veil.agent.plan.expansion import literal
+from veil.kube_rules.expansion import literal
 from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing, references, text_of

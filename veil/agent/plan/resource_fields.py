@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Iterable, Mapping
 
-from veil.manifest.values.quantity import parse_bytes, parse_cpu
+from veil.kube_rules.quantity import parse_bytes, parse_cpu
 from veil.types import Obj
 from veil.wire.needs import ContainerResources
 

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from veil.agent.plan import addresses
-from veil.agent.plan.expansion import environment, expanded_words
 from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
 from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
 from veil.agent.plan.network_spec import Network, aliases_of, network_of
@@ -24,6 +23,7 @@ from veil.agent.plan.security import security_of, sysctls_of
 from veil.agent.volumes.directories import HostsFile, Volume, VolumeKind, mounts_of, volumes_of
 from veil.datasets.programs import changes_of, of_the_machine
 from veil.errors import InvalidInput
+from veil.kube_rules.expansion import environment, expanded_words
 from veil.manifest.datasets import datasets_of
 from veil.manifest.job_policies import Rule, rules_of
 from veil.manifest.kubernetes.once import as_honoured, needing_isolation

@@ -24,7 +24,7 @@ from veil.agent.volumes.nfs import NfsMounts
 from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.durable import replacing
 from veil.errors import Forbidden, NotFound
-from veil.manifest.values.quantity import parse_bytes
+from veil.kube_rules.quantity import parse_bytes
 from veil.runtime.locks import ThreadLocks
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount_below

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import begins_with_image, named_claims, size_of
@@ -18,7 +19,6 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import common_place, places_of
 from veil.manifest.validation.validate import default
-from veil.manifest.values.quantity import parse_bytes
 from veil.objects.canonical import Admitted
 from veil.objects.split import split
 from veil.types import Obj

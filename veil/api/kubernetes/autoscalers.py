@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
+from veil.kube_rules.selectors import dig
 from veil.manifest.autoscalers import FIELDS, MEASURED, metrics_of
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 UNKNOWN = "<unknown>"

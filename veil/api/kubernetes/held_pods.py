@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.pod_status import PodStatus
+from veil.kube_rules.selectors import Match
 from veil.manifest.kubernetes import bare_pods
-from veil.manifest.values.selectors import Match
 from veil.objects.metadata.finalizers import is_waiting
 from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.store.objects import ObjectStore, WatchEvent

@@ -6,8 +6,8 @@ from veil.api.kinds import KINDS
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.pods import identity
 from veil.errors import FieldError, ManifestInvalid
+from veil.kube_rules import patches
 from veil.manifest.kubernetes.bare_pods import workload_name
-from veil.manifest.values import patches
 from veil.objects.assemble import with_own_annotations
 from veil.objects.metadata.finalizers import finalizers_of, of_programs
 from veil.objects.metadata.notes import FIELDS, SHOWN_NOTES, ObjectNotes, Owner, notes_of, shown_digest, uid_in

@@ -9,8 +9,8 @@ from typing import Any
 
 from veil.api.kinds import Column, Kind
 from veil.api.kubernetes.autoscalers import targets
+from veil.kube_rules.selectors import dig
 from veil.manifest.values.conditions import find_condition
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 _NAME = Column("Name", "metadata.name", description="unique within its namespace")

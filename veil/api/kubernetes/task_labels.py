@@ -1,9 +1,9 @@
 """Programs look for one task among thousands by its labels. These are judged without making a Pod of each."""
 
 from veil.api.kubernetes.job_labels import uid_labels
+from veil.kube_rules.selectors import Match, by_labels
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import given_labels
-from veil.manifest.values.selectors import Match, by_labels
 from veil.store.objects import ObjectStore
 from veil.types import Obj, metadata_of
 

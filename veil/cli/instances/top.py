@@ -66,7 +66,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
     """Raises NotFound for a node that does not serve it."""
     from veil.client.kinds import PODS, Resource
     from veil.errors import NotFound
-    from veil.manifest.values.quantity import parse_bytes, parse_cpu
+    from veil.kube_rules.quantity import parse_bytes, parse_cpu
 
     metrics = Resource(kind="PodMetrics", plural=PODS.plural, group="metrics.k8s.io", version="v1beta1")
     try:

@@ -67,7 +67,7 @@ def apply(
     """Create or change objects from manifests."""
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotSeenYet
-    from veil.manifest.values.selectors import selector as matching
+    from veil.kube_rules.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")

@@ -56,7 +56,7 @@ def delete(
     """Delete objects by name, by label or by manifest."""
     from veil.client.kinds import of_object
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
-    from veil.manifest.values.selectors import selector as matching
+    from veil.kube_rules.selectors import selector as matching
 
     def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
         """Deletes the object, and returns it with its uid if it was there."""

@@ -58,7 +58,7 @@ def fits(
     """
     from veil.client.fits import ASKED_KINDS, NO_WORKLOAD, NO_WORKLOAD_HINT, failed, review
     from veil.errors import ConfigInvalid, VeilError
-    from veil.manifest.values.selectors import selector as matching
+    from veil.kube_rules.selectors import selector as matching
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")

@@ -8,8 +8,8 @@ import click
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, refuse_beside_names, selector_option
 from veil.cli.examples import examples
-from veil.cli.objects import jsonpath
 from veil.cli.output import columns, dump, print_warning, table_rows, without_notes
+from veil.kube_rules import jsonpath
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -8,8 +8,8 @@ import click
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
 from veil.cli.examples import examples
-from veil.cli.objects.jsonpath import rendered
 from veil.cli.output import progress
+from veil.kube_rules.jsonpath import rendered
 from veil.manifest.values.conditions import StatusCondition, conditions_of
 
 if TYPE_CHECKING:

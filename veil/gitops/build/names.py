@@ -6,9 +6,9 @@ from veil.gitops.build.fields import at, found, pod_of
 from veil.gitops.build.generators import digest_of
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.problems import Problems, invalid
+from veil.kube_rules.selectors import dig
 from veil.manifest.schemas import DEFAULT_NAMESPACE
 from veil.manifest.values.located import Path
-from veil.manifest.values.selectors import dig
 
 _CONTAINERS = ("containers", "initContainers")
 

@@ -9,10 +9,10 @@ from veil.gitops.build.merge_keys import identity, merge_key
 from veil.gitops.build.origins import BuiltObject, Origin, copied, has_metadata
 from veil.gitops.build.problems import invalid
 from veil.gitops.build.targets import named
+from veil.kube_rules.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 from veil.manifest.parse import documents
 from veil.manifest.validation.explain import near
 from veil.manifest.values.located import Located, Path
-from veil.manifest.values.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 
 _DELETED = object()
 """A merge patch makes this of something that it deletes."""

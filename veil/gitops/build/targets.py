@@ -7,9 +7,9 @@ from typing import Any
 from veil.errors import InvalidInput
 from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import invalid
+from veil.kube_rules.selectors import by_labels
 from veil.manifest.schemas import DEFAULT_NAMESPACE
 from veil.manifest.values.located import Located, Path
-from veil.manifest.values.selectors import by_labels
 from veil.types import metadata_of
 from veil.wire.names import LONG_NAME_MAX_CHARS
 

@@ -16,7 +16,7 @@ from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
 from veil.gitops.fetch.remote import connections, resolve
 from veil.gitops.fetch.rendering import BuildScope
 from veil.gitops.fetch.signatures import Policy
-from veil.manifest.values.duration import parse_duration
+from veil.kube_rules.duration import parse_duration
 from veil.outbound.hosts import Hosts
 from veil.outbound.sessions import Requests
 from veil.types import Obj, Secret

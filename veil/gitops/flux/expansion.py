@@ -11,11 +11,11 @@ from veil.gitops.flux.inputs import SOURCE_KINDS, FluxInputs, InputMissing
 from veil.gitops.flux.kustomizations import folder_of, kustomization_objects
 from veil.gitops.flux.releases import release_objects
 from veil.gitops.flux.specs import FluxKustomizationSpec, FluxReleaseSpec, FluxUnitSpec, spec_of
+from veil.kube_rules.duration import parse_duration
+from veil.kube_rules.patches import merge
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import Effect, mark_with
 from veil.manifest.fates.verdicts import verdicts_on
-from veil.manifest.values.duration import parse_duration
-from veil.manifest.values.patches import merge
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 UNITS_MAX = 256

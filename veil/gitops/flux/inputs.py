@@ -16,11 +16,11 @@ from veil.gitops.render.archives import ArchiveTree, unpacked
 from veil.gitops.render.folders import FolderRenderer
 from veil.gitops.render.ports import SourceLogin
 from veil.gitops.render.secrecy import forms_of
+from veil.kube_rules.duration import parse_duration
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import Effect
 from veil.manifest.parse import SUFFIXES, documents
 from veil.manifest.validation.validate import validate_and_judge
-from veil.manifest.values.duration import parse_duration
-from veil.manifest.values.selectors import dig
 from veil.manifest.withheld import WITHHELD
 from veil.types import Obj
 

@@ -16,9 +16,9 @@ from veil.gitops.flux.inputs import FluxInputs
 from veil.gitops.flux.specs import FluxKustomizationSpec
 from veil.gitops.flux.substitution import Substitution
 from veil.gitops.render.kustomize import kustomization_of
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import PARTS
 from veil.manifest.values.located import Located
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 _SUBSTITUTE = "kustomize.toolkit.fluxcd.io/substitute"

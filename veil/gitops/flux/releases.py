@@ -15,11 +15,11 @@ from veil.gitops.render.charts import ChartFiles, chart_in, chart_of
 from veil.gitops.render.helm import ChartRelease
 from veil.gitops.render.kustomize import post_rendered
 from veil.gitops.render.output import rendered_twice
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import HELM_HOOK, values_in
 from veil.manifest.fates.sops import ciphertexts
 from veil.manifest.fates.verdicts import UNOPENED
 from veil.manifest.parse import documents
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 NAME_MAX_CHARS = 53

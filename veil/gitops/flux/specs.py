@@ -10,7 +10,7 @@ import msgspec
 from veil.errors import FieldError
 from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import invalid
-from veil.manifest.values.selectors import dig
+from veil.kube_rules.selectors import dig
 from veil.types import Obj
 
 _NOTHING_TO_DO = (

@@ -11,13 +11,13 @@ from veil.gitops.build.random_values import RandomFields, with_random_fields
 from veil.gitops.build.units import SyncUnit
 from veil.gitops.render.secrecy import remark_without, texts_in
 from veil.gitops.status import digest_of
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import ARGO_HOOK, HELM_HOOK, SYNC_WAVE, Effect
 from veil.manifest.fates.verdicts import Verdict, verdicts_on
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.schemas import ANCHORED_KINDS, APPLIED_KINDS, ROLE_KINDS, identity_of
 from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
 from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate, validate_and_judge
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 LOCAL_CONFIG = "config.kubernetes.io/local-config"

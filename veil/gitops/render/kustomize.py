@@ -26,9 +26,9 @@ from veil.gitops.render.ports import OtherServers
 from veil.gitops.render.programs import WORK, RenderPrograms
 from veil.gitops.render.remote_bases import is_remote, remote_base
 from veil.gitops.render.secrecy import texts_in
+from veil.kube_rules.selectors import dig
 from veil.manifest.parse import SUFFIXES, documents
 from veil.manifest.values.located import Located
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 _PLUGINS = ("transformers", "generators", "validators")

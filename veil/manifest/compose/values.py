@@ -9,12 +9,12 @@ import shlex
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from veil.errors import InvalidInput
+from veil.kube_rules import duration
 from veil.types import Obj
 
 _SIZE = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*(b|kb?|mb?|gb?)?\Z", re.IGNORECASE)
 _UNITS = {"b": 1, "k": 2**10, "m": 2**20, "g": 2**30}
-_DURATION = re.compile(r"([0-9]+(?:\.[0-9]+)?)(us|ms|s|m|h)")
-_SECONDS = {"us": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 _REFERENCE = re.compile(r"\$\((?=[A-Za-z_]\w*\))", re.ASCII)
 _PORT = re.compile(
     r"(?:(?P<ip>\[[^\]]*\]|[0-9]+(?:\.[0-9]+){3}):)?(?:(?P<host>[0-9-]*):)?(?P<inside>[0-9-]+)(?:/(?P<protocol>tcp|udp))?\Z"
@@ -67,10 +67,10 @@ def quantity(value: Any) -> str:
 
 def seconds(value: Any) -> int:
     """Returns a duration, in whole seconds, one at least. Raises ValueError."""
-    pieces = _DURATION.findall(text(value))
-    if "".join(number + unit for number, unit in pieces) != text(value) or not pieces:
-        raise ValueError(f"{value!r} is not a duration: for example 1m30s")
-    return max(1, math.ceil(sum(float(number) * _SECONDS[unit] for number, unit in pieces)))
+    try:
+        return max(1, math.ceil(duration.parse_duration(text(value), units=(*duration.UNITS, "us"))))
+    except InvalidInput:
+        raise ValueError(f"{value!r} is not a duration: for example 1m30s") from None
 
 
 class Port(NamedTuple):

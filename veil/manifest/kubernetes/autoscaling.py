@@ -7,11 +7,11 @@ and writes that version loses nothing.
 import json
 from collections.abc import Iterator
 
+from veil.kube_rules.selectors import dig
 from veil.manifest import schemas
 from veil.manifest.autoscalers import KIND, cpu_metric
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.values.located import Path
-from veil.manifest.values.selectors import dig
 from veil.types import Obj, metadata_of
 
 V1, V2 = "autoscaling/v1", "autoscaling/v2"

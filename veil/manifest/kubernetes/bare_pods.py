@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import Any
 
+from veil.kube_rules.selectors import dig
 from veil.manifest import schemas
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes import pod_owners
@@ -12,7 +13,6 @@ from veil.manifest.kubernetes.pods import OWN_NAME, described, is_bare, template
 from veil.manifest.kubernetes.spreading import CONSTRAINTS
 from veil.manifest.schemas import Schema
 from veil.manifest.values.located import Path
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 from veil.wire.names import NAME_MAX_CHARS, is_name_of
 

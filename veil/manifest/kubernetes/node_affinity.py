@@ -2,6 +2,7 @@
 
 from typing import Any, NamedTuple
 
+from veil.kube_rules.selectors import expression_holds
 from veil.types import Obj
 from veil.wire.offers import HOSTNAME_LABEL, OS, OS_LABEL
 
@@ -61,7 +62,4 @@ def _by_label(field: Obj) -> Obj:
 
 
 def _is_always_true(expression: Obj) -> bool:
-    if (value := OF_ALL.get(expression["key"])) is None:
-        return False
-    is_named = value in expression.get("values", ())
-    return {"In": is_named, "NotIn": not is_named, "Exists": True}.get(expression["operator"], False)
+    return expression["key"] in OF_ALL and expression["operator"] in _OPERATORS and expression_holds(expression, OF_ALL)

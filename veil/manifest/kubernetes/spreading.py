@@ -6,6 +6,7 @@ Kubernetes counts all pods that a selector finds. Veil counts the replicas of on
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
+from veil.kube_rules.selectors import expression_holds
 from veil.manifest.kubernetes.node_affinity import PREFERRED, REQUIRED
 from veil.manifest.placement import rule
 from veil.manifest.values.located import Path
@@ -58,17 +59,12 @@ class OwnPods(NamedTuple):
         try:
             is_known = selector.keys() <= {"matchLabels", "matchExpressions"}
             has_all = all(self._have(name, value) for name, value in (selector.get("matchLabels") or {}).items())
-            return is_known and has_all and all(_holds(one, labels) for one in selector.get("matchExpressions") or ())
+            return is_known and has_all and all(expression_holds(one, labels) for one in selector.get("matchExpressions") or ())
         except (KeyError, TypeError, AttributeError):
             return False
 
     def _have(self, name: str, value: object) -> bool:
         return bool(self.labels.get(name) == value or (name in _NAMING and self.name in ("", value)))
-
-
-def _holds(expression: Obj, labels: Obj) -> bool:
-    has, is_in = expression["key"] in labels, labels.get(expression["key"]) in (expression.get("values") or ())
-    return {"In": is_in, "NotIn": not is_in, "Exists": has, "DoesNotExist": not has}[expression["operator"]]
 
 
 def _label_in(expression: Obj) -> tuple[str, object]:

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from veil.manifest.values.selectors import dig
+from veil.kube_rules.selectors import dig
 from veil.types import Obj
 
 KEPT = "fieldRefs"

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from veil.errors import InvalidInput
+from veil.kube_rules.selectors import by_labels
 from veil.manifest import schemas
 from veil.manifest.values.located import Path
-from veil.manifest.values.selectors import by_labels
 from veil.types import Obj
 
 KIND = "TaskPool"

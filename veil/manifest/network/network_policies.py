@@ -10,6 +10,7 @@ from ipaddress import IPv4Network, ip_network
 from itertools import chain, repeat
 from typing import Any, NamedTuple
 
+from veil.kube_rules.selectors import selects
 from veil.manifest.network.label_index import LabelIndex, PodLabel, text_labels
 from veil.manifest.network.services import labels_of, ports_of, template_of
 from veil.manifest.network.sorted_table import SortedTable
@@ -79,24 +80,6 @@ class _Peers(NamedTuple):
     networks: tuple[OutsideNetwork, ...]
     resolves: bool
     """True if the cluster's resolver is among them."""
-
-
-def matches(selector: Obj, labels: Labels) -> bool:
-    """True if ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
-    wanted = selector.get("matchLabels") or {}
-    return wanted.items() <= labels.items() and all(_holds(one, labels) for one in selector.get("matchExpressions") or ())
-
-
-def _holds(expression: Obj, labels: Labels) -> bool:
-    value, values = labels.get(expression["key"]), expression.get("values") or ()
-    match expression["operator"]:
-        case "In":
-            return value in values
-        case "NotIn":
-            return value not in values
-        case "Exists":
-            return value is not None
-    return value is None
 
 
 class PolicyTable:
@@ -202,7 +185,7 @@ def _selected(selector: Obj, space: _Space) -> Workloads:
     if not selector.get("matchLabels") and not selector.get("matchExpressions"):
         return None
     candidates = space.candidates(selector.get("matchLabels") or {})
-    return tuple(name for name in candidates if matches(selector, space.workloads[name].labels))
+    return tuple(name for name in candidates if selects(selector, space.workloads[name].labels))
 
 
 def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
@@ -239,7 +222,7 @@ def means_own(selector: Obj, namespace: str = "") -> bool:
     """True if a namespaceSelector means the policy's own ``namespace``. Only the name of that namespace is known; while
     ``namespace`` is empty, any name may be its own."""
     keys = {*(selector.get("matchLabels") or {}), *(one["key"] for one in selector.get("matchExpressions") or ())}
-    return keys <= {NAME_LABEL} and (not namespace or matches(selector, {NAME_LABEL: namespace}))
+    return keys <= {NAME_LABEL} and (not namespace or selects(selector, {NAME_LABEL: namespace}))
 
 
 def _entering(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:

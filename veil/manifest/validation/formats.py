@@ -8,8 +8,8 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from veil.errors import InvalidInput
-from veil.manifest.values.duration import parse_duration
-from veil.manifest.values.quantity import parse_bytes, parse_count, parse_cpu
+from veil.kube_rules.duration import parse_duration
+from veil.kube_rules.quantity import parse_bytes, parse_count, parse_cpu
 
 
 def _git_url(value: Any) -> object:

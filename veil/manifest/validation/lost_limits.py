@@ -6,6 +6,7 @@ node, which has the stored object, can judge this.
 
 from typing import Any, NamedTuple
 
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest import own_names
 from veil.manifest.claims import own_volumes
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
@@ -15,7 +16,6 @@ from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.network import access_limits
 from veil.manifest.validation.pod_security import wrong_labels
 from veil.manifest.values.located import Path
-from veil.manifest.values.quantity import parse_bytes
 from veil.types import Obj
 
 

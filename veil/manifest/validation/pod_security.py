@@ -7,9 +7,9 @@ It includes nfs volumes, which are the operator's mounts. https://kubernetes.io/
 import re
 from collections.abc import Iterator
 
+from veil.kube_rules.selectors import dig
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.values.located import Path
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 PREFIX = "pod-security.kubernetes.io/"

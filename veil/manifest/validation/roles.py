@@ -6,8 +6,8 @@ Charts bring roles for their ServiceAccounts, which mean nothing here. All other
 from collections.abc import Iterator, Sequence
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.kube_rules.selectors import dig
 from veil.manifest.values.located import Located
-from veil.manifest.values.selectors import dig
 from veil.types import Obj
 
 VERSION = "rbac.authorization.k8s.io/v1"

@@ -10,6 +10,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from veil.errors import LimitExceeded
+from veil.kube_rules.quantity import QUANTITY_MAX, parse_bytes
 from veil.manifest import autoscalers, own_names
 from veil.manifest.datasets import datasets_of
 from veil.manifest.ending import ends
@@ -30,7 +31,6 @@ from veil.manifest.validation.explain import shown
 from veil.manifest.validation.pod_security import template_in
 from veil.manifest.values.container_resources import PARSERS, asked
 from veil.manifest.values.located import Path
-from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes
 from veil.types import metadata_of
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body

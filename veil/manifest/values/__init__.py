@@ -1,1 +1,1 @@
-"""Parses the small notations in manifests: quantities, durations, schedules, selectors, patches, conditions."""
+"""Parses the small notations in manifests: scalars, schedules, versions, conditions."""

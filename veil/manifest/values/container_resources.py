@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from veil.errors import InvalidInput
+from veil.kube_rules.quantity import format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
 from veil.manifest.sidecars import lasting
-from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
 from veil.types import Obj
 
 PARSERS: Mapping[str, Callable[[Any], int]] = {

@@ -10,9 +10,9 @@ from typing import Literal
 from msgspec.structs import asdict
 
 from veil.errors import Conflict, Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
-from veil.manifest.values.quantity import parse_bytes
 from veil.mesh.places import member_at, node_at
 from veil.mesh.ports import Mesh
 from veil.placement.holder import DataHolder

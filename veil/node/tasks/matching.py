@@ -4,10 +4,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from veil.gitops.owner import OWNER
+from veil.kube_rules.selectors import by_labels
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.values import organisations
-from veil.manifest.values.selectors import by_labels
 from veil.node.instances.slot_rules import exceeded, lacking
 from veil.objects.split import without_figures
 from veil.rollout.runs import LABEL_CRONJOB

@@ -7,6 +7,7 @@ goes by its claims. No file is touched, so a node that is away, or is killed bet
 from collections.abc import Mapping
 from uuid import UUID
 
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.claims import STARTS_EMPTY, address_of, is_made, is_terminating, own_address, own_volumes, place_of_claim
 from veil.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
@@ -22,7 +23,6 @@ from veil.manifest.steering import (
     places_of,
     restoring_of,
 )
-from veil.manifest.values.quantity import parse_bytes
 from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj

@@ -6,11 +6,11 @@ from functools import partial
 
 from veil.channel.remarks import remark
 from veil.errors import Conflict, Forbidden, NotFound, Unavailable
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.claims import address_of, is_made, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import ORIGIN, PLACES, origin_text
-from veil.manifest.values.quantity import parse_bytes
 from veil.objects.contents import Contents
 from veil.objects.metadata.notes import notes_of
 from veil.objects.overtaking import despite_others

@@ -3,10 +3,10 @@
 from functools import lru_cache
 
 from veil.identity import parse_peer_id
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.claims import is_terminating, place_of_claim, starts_empty, terminating
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import places_of, restoring_of
-from veil.manifest.values.quantity import parse_bytes
 from veil.objects.split import ObjectParts
 from veil.store.backup_conditions import backup_condition
 from veil.store.backup_records import backed_claim, backup_status, state_of

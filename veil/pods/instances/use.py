@@ -2,13 +2,12 @@
 
 import logging
 from collections.abc import Callable, Collection, Mapping
-from decimal import Decimal
 
 from veil.agent.machine.use import Used
 from veil.agent.plan.keys import DesiredInstance
 from veil.errors import RuntimeUnavailable, VeilError
+from veil.kube_rules.quantity import amount, parse_bytes
 from veil.manifest.sidecars import lasting
-from veil.manifest.values.quantity import parse_bytes
 from veil.pods.instances.views import InstanceView
 from veil.pods.kinds import POD_METRICS
 from veil.pods.marks import PodRole
@@ -16,8 +15,6 @@ from veil.pods.namespace import NamespaceObjects
 from veil.types import ObjectId, ReplicaKey
 
 log = logging.getLogger(__name__)
-
-_MILLI_PER = {"n": Decimal("1e-6"), "u": Decimal("1e-3"), "m": Decimal(1)}
 
 
 class PodMeter:
@@ -63,5 +60,4 @@ class PodMeter:
 
 def _cpu_milli(quantity: str) -> int:
     """A metrics server counts in nanocores, which no manifest may."""
-    unit = _MILLI_PER.get(quantity[-1])
-    return round(Decimal(quantity) * 1000 if unit is None else Decimal(quantity[:-1]) * unit)
+    return round(amount(quantity) * 1000)

@@ -11,7 +11,7 @@ from veil.agent.plan.network_spec import Network, network_of
 from veil.agent.plan.resolvers import names_conf
 from veil.config import KubernetesSettings
 from veil.errors import InvalidInput
-from veil.manifest.values.quantity import parse_cpu
+from veil.kube_rules.quantity import parse_cpu
 from veil.pods.limits import with_limits
 from veil.pods.network import knock
 from veil.rollout.names import instance_name

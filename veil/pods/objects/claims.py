@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.directories import Volume, VolumeKind
 from veil.config import KubernetesSettings
-from veil.manifest.values.quantity import format_bytes
+from veil.kube_rules.quantity import format_bytes
 from veil.pods.marks import DATA_OF, ROLE, PodRole
 from veil.types import Obj
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from veil.manifest.values.quantity import format_bytes, format_cpu
+from veil.kube_rules.quantity import format_bytes, format_cpu
 from veil.types import Obj
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import MEMORY_DEFAULT_BYTES

@@ -7,8 +7,8 @@ from veil.agent.plan.references import MISSING
 from veil.agent.plan.spec import InstancePlan
 from veil.agent.volumes.directories import Volume, VolumeKind
 from veil.errors import Forbidden, ImageUnavailable, InvalidInput, Unavailable
+from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.machine_needs import needs_of
-from veil.manifest.values.quantity import parse_bytes
 from veil.pods.marks import USES_CLAIM
 from veil.pods.objects.claims import claim_name, claims_of, is_replicas_own
 from veil.pods.objects.controllers import controller_of

@@ -8,8 +8,8 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 
 from veil.agent.plan import addresses
-from veil.agent.plan.expansion import expanded
 from veil.agent.plan.spec import Planned
+from veil.kube_rules.expansion import expanded
 from veil.pods.objects.secret_values import SecretValues
 from veil.runtime.isolation import VISIBLE_GPUS
 from veil.types import Obj

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from veil.agent.plan.spec import InstancePlan
 from veil.agent.volumes.directories import MEMORY_DEFAULT_BYTES, Volume, VolumeKind
 from veil.agent.volumes.sub_paths import parts_of
-from veil.manifest.values.quantity import format_bytes
+from veil.kube_rules.quantity import format_bytes
 from veil.pods.objects.claims import DATA_FOLDER, claim_name
 from veil.pods.objects.secret_values import SecretValues
 from veil.types import Obj

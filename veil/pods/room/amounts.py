@@ -5,7 +5,7 @@ from functools import lru_cache
 
 from veil.agent.machine.promises import NOTHING
 from veil.errors import InvalidInput
-from veil.manifest.values.quantity import QUANTITY_MAX, parse_cpu
+from veil.kube_rules.quantity import QUANTITY_MAX, parse_cpu
 from veil.types import Figures, Obj
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 
 from veil.config import KubernetesSettings
+from veil.kube_rules.selectors import satisfies
 from veil.pods.room.amounts import amount, resource_names
 from veil.types import Figures, Obj
 
@@ -110,5 +111,4 @@ def _counts(spec: Obj, priority: str) -> bool:
 def _chooses(scope: Obj, priority: str) -> bool:
     if scope["scopeName"] != "PriorityClass":
         return scope["scopeName"] in _OTHER_SCOPES
-    is_listed = priority in (scope.get("values") or ())
-    return {"In": is_listed, "NotIn": not is_listed, "Exists": bool(priority)}.get(scope["operator"], not priority)
+    return satisfies(priority or None, scope["operator"], scope.get("values") or ())

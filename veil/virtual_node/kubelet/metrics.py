@@ -7,9 +7,9 @@ present use for the time since the last request.
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 
+from veil.kube_rules.quantity import amount
 from veil.types import Obj
 from veil.virtual_node.kinds import remote_name
-from veil.virtual_node.quantities import amount
 
 _FIRST_S = 0.001
 """The metrics server takes a counter at 0 for a missing one."""

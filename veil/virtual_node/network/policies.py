@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Network, collapse_addresses
 
+from veil.kube_rules.selectors import selects
 from veil.outbound.inside import CLOSED
 from veil.types import Obj
 from veil.uplink.frames import TCP, UDP, FlowTarget
@@ -45,14 +46,6 @@ def limits_egress(policies: Iterable[Obj], namespace: str, labels: Mapping[str, 
         and selects(one["spec"].get("podSelector", {}), labels)
         for one in policies
     )
-
-
-def selects(selector: Obj, labels: Mapping[str, str]) -> bool:
-    def holds(term: Obj) -> bool:
-        has = labels.get(term["key"]) in term["values"] if term["operator"] in ("In", "NotIn") else term["key"] in labels
-        return has == (term["operator"] in ("In", "Exists"))
-
-    return selector.get("matchLabels", {}).items() <= labels.items() and all(map(holds, selector.get("matchExpressions", ())))
 
 
 def has_ended(pod: Obj) -> bool:

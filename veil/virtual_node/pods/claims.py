@@ -7,10 +7,10 @@ from math import ceil
 from veil.client.kinds import CORE_CLAIMS
 from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, InvalidInput, NotFound, VeilError
+from veil.kube_rules.quantity import amount
 from veil.types import Obj
 from veil.virtual_node.cluster import OwnKubernetes, WatchScope, delete_object
 from veil.virtual_node.kinds import CLASS, DRIVER, NODE_LABEL, VOLUMES, remote_name
-from veil.virtual_node.quantities import amount
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import closed

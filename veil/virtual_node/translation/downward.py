@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from math import ceil
 
 from veil.errors import InvalidInput
+from veil.kube_rules.quantity import amount
 from veil.types import Obj
-from veil.virtual_node.quantities import amount
 from veil.virtual_node.translation.admission import containers_of
 
 

@@ -4,15 +4,16 @@ from copy import deepcopy
 from fractions import Fraction
 from math import ceil
 
+from veil.kube_rules.expansion import literal
+from veil.kube_rules.quantity import amount
 from veil.types import Obj
 from veil.virtual_node.kinds import remote_name
 from veil.virtual_node.network.stand_ins import PodNetwork
-from veil.virtual_node.quantities import amount
 from veil.virtual_node.settings import NetworkValues, OpenedNamespace, VirtualNodeSettings
 from veil.virtual_node.translation.admission import containers_of
 from veil.virtual_node.translation.downward import DownwardApi
 from veil.virtual_node.translation.sources import PodSources, mounted_volumes
-from veil.virtual_node.translation.variables import ContainerVariables, escaped
+from veil.virtual_node.translation.variables import ContainerVariables
 from veil.virtual_node.translation.volume_files import VolumeFiles
 
 TOKEN_CPU = Fraction(1, 10)
@@ -62,12 +63,12 @@ def _without_account(pod: Obj) -> Obj:
 
 def _container(container: Obj, variables: ContainerVariables) -> Obj:
     new = _without(container, _OF_CONTAINER) | {
-        "env": [{"name": name, "value": escaped(value)} for name, value in variables.values.items()],
+        "env": [{"name": name, "value": literal(value)} for name, value in variables.values.items()],
         "volumeMounts": [_mount(mount, variables) for mount in container.get("volumeMounts", ())],
         "resources": _resources(container.get("resources", {})),
     }
     for name in ("command", "args"):
-        new[name] = [escaped(variables.expanded(word)) for word in container.get(name, ())]
+        new[name] = [literal(variables.expanded(word)) for word in container.get(name, ())]
     for name in ("startupProbe", "readinessProbe", "livenessProbe"):
         if command := container.get(name, {}).get("exec", {}).get("command"):
             new[name] = container[name] | {"exec": {"command": list(map(variables.expanded, command))}}

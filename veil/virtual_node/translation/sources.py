@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from veil.client.api import ApiClient
 from veil.client.kinds import CORE_CLAIMS, CORE_CONFIGMAPS, CORE_SECRETS, CORE_SERVICES, KUBERNETES_POLICIES, Resource
 from veil.errors import InvalidInput
+from veil.kube_rules.selectors import selects
 from veil.types import Obj
 from veil.virtual_node.kinds import CLASS, DRIVER, VOLUMES
-from veil.virtual_node.network.policies import selects
 from veil.virtual_node.settings import OpenedNamespace
 from veil.virtual_node.translation.admission import containers_of, has_dataset, joins_network
 

@@ -1,9 +1,9 @@
 """Computes a container's variables as a kubelet does, and replaces ``$(NAME)`` with them. Pure."""
 
-import re
 from collections.abc import Iterator
 
-from veil.errors import InvalidInput, LimitExceeded
+from veil.errors import InvalidInput
+from veil.kube_rules.expansion import Expansion, referenced
 from veil.types import Obj
 from veil.virtual_node.translation.downward import DownwardApi
 from veil.virtual_node.translation.sources import PodSources, names_object
@@ -11,17 +11,13 @@ from veil.virtual_node.translation.sources import PodSources, names_object
 EXPANDED_MAX_CHARS = 1 << 20
 """What a container's references may stand for together. Forty variables that each name the last one twice fill any memory."""
 
-# Both also match a reference that is never closed, or each ``$(`` in it would be read to the end.
-_REFERENCE = re.compile(r"\$\(([^)]*)(\)?)")
-_REFERENCE_OR_ESCAPE = re.compile(rf"\$\$|{_REFERENCE.pattern}")
-
 
 class ContainerVariables:
     """Holds the ``values`` of one container. Raises InvalidInput for a source that is missing."""
 
     def __init__(self, container: Obj, sources: PodSources, downward: DownwardApi) -> None:
-        self._left_chars = EXPANDED_MAX_CHARS
         self.values = dict(pair for service in sources.services for pair in _links(service))
+        self._expansion = Expansion(self.values, max_chars=EXPANDED_MAX_CHARS)
         for source in container.get("envFrom", ()):
             self.values |= {source.get("prefix", "") + key: _text(key, data) for key, data in sources.chosen(source).items()}
         for entry in container.get("env", ()):
@@ -35,32 +31,16 @@ class ContainerVariables:
 
     def expanded(self, text: str) -> str:
         """Returns ``text`` with the values. ``$$`` is one sign, and an unknown name stays."""
-        return _REFERENCE_OR_ESCAPE.sub(self._replacement, text)
+        return self._expansion.as_kubelet(text)
 
     def sub_path(self, expression: str) -> str:
         """Returns the folder that a ``subPathExpr`` names. Raises InvalidInput if that is not within its volume."""
-        if empty := [name for name, closed in _REFERENCE_OR_ESCAPE.findall(expression) if closed and not self.values.get(name)]:
+        if empty := [name for name in referenced(expression) if not self.values.get(name)]:
             raise InvalidInput(f"subPathExpr: missing value for {', '.join(empty)}")
         path = self.expanded(expression)
         if path.startswith("/") or ".." in path.split("/"):
             raise InvalidInput(f"subPathExpr: {expression} must give a relative path without '..'")
         return path
-
-    def _replacement(self, found: re.Match[str]) -> str:
-        if not found[2]:
-            return found[0].replace("$$", "$")
-        value = self.values.get(found[1], found[0])
-        self._left_chars -= len(value)
-        if self._left_chars < 0:
-            raise LimitExceeded(
-                f"a container's $(…) stand for more than {EXPANDED_MAX_CHARS >> 20} MiB: give large texts as files"
-            )
-        return value
-
-
-def escaped(text: str) -> str:
-    """Returns what a host, which replaces references too, makes into ``text``."""
-    return _REFERENCE.sub(lambda found: f"${found[0]}" if found[2] else found[0], text)
 
 
 def _text(key: str, data: bytes) -> str:

@@ -40,6 +40,13 @@ def parse_count(value: str | float) -> int:
     return _whole(_parse(value), value, "is not a whole number")
 
 
+def amount(quantity: str | float) -> Fraction:
+    """Returns a quantity that an API server has validated, in cores, bytes or pieces. It may be negative, or of any size."""
+    text = str(quantity)
+    suffix = next((suffix for suffix in _SUFFIXES if text.endswith(suffix)), "")
+    return Fraction(text.removesuffix(suffix)) * _scale(text, None, suffix)
+
+
 def _whole(amount: Fraction, value: str | float, otherwise: str) -> int:
     if amount.denominator != 1:
         raise InvalidInput(f'"{value}" {otherwise}')

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from veil.errors import InvalidInput
-from veil.manifest.values.quantity import QUANTITY_MAX, format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
+from veil.kube_rules.quantity import QUANTITY_MAX, format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
 
 
 @pytest.mark.parametrize(

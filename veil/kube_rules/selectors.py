@@ -5,7 +5,7 @@ every dotted path of strings, numbers and truth values.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
 from veil.errors import InvalidInput
@@ -20,6 +20,26 @@ _SET = re.compile(rf"^(?P<key>{_KEY})\s+(?P<op>in|notin)\s*\((?P<values>[^()]*)\
 _EQUAL = re.compile(rf"^(?P<key>{_KEY})\s*(?P<op>==|=|!=)\s*(?P<value>[A-Za-z0-9._-]*)$")
 _EXISTS = re.compile(rf"^(?P<not>!?)\s*(?P<key>{_KEY})$")
 _FIELD = re.compile(r"^(?P<key>[A-Za-z0-9.\[\]_/-]+)(?P<op>!=|==|=)(?P<value>.*)$")
+
+
+def selects(label_selector: Obj, labels: Mapping[str, str]) -> bool:
+    """True if ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
+    wanted, expressions = label_selector.get("matchLabels") or {}, label_selector.get("matchExpressions") or ()
+    return wanted.items() <= labels.items() and all(expression_holds(expression, labels) for expression in expressions)
+
+
+def expression_holds(expression: Obj, labels: Mapping[str, str]) -> bool:
+    """True if ``labels`` meet one item of ``matchExpressions``."""
+    return satisfies(labels.get(expression["key"]), expression["operator"], expression.get("values") or ())
+
+
+def satisfies(value: str | None, operator: str, values: Collection[str]) -> bool:
+    """True if a label's value meets a requirement. A missing label is None, and passes NotIn.
+
+    Raises KeyError for an unknown operator.
+    """
+    is_listed = value in values
+    return {"In": is_listed, "NotIn": not is_listed, "Exists": value is not None, "DoesNotExist": value is None}[operator]
 
 
 def by_labels(text: str) -> Callable[[Mapping[str, str]], bool]:

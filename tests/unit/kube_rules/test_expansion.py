@@ -2,8 +2,8 @@
 
 import pytest
 
-from veil.agent.plan.expansion import REPLACED_MAX_CHARS, environment, expanded, expanded_words, literal
 from veil.errors import LimitExceeded
+from veil.kube_rules.expansion import REPLACED_MAX_CHARS, Expansion, environment, expanded, expanded_words, literal
 
 VARIABLES = {"A": "1", "B_C": "two", "EMPTY": ""}
 
@@ -53,3 +53,9 @@ def test_a_text_that_closes_no_reference_is_read_once() -> None:
     """Read to its end from each bracket, it takes hours."""
     text = "$(" * 500_000
     assert expanded(text, VARIABLES) == text
+
+
+def test_only_a_kubelet_halves_two_signs_outside_a_reference() -> None:
+    expansion, text = Expansion(VARIABLES), "pa$$word $$(A) $(A) $(NONE)"
+    assert expansion.as_host(text) == "pa$$word $(A) 1 $(NONE)"
+    assert expansion.as_kubelet(text) == "pa$word $(A) 1 $(NONE)"

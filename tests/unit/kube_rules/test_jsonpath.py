@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from veil.cli.objects.jsonpath import rendered, values
 from veil.errors import InvalidInput
+from veil.kube_rules.jsonpath import rendered, values
 
 LIST: dict[str, Any] = {
     "kind": "List",

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from veil.errors import InvalidInput
-from veil.manifest.kubernetes.strategic import strategic
+from veil.kube_rules.strategic import strategic
 
 POD: dict[str, Any] = {
     "containers": [{"name": "a", "image": "1", "env": [{"name": "X", "value": "1"}, {"name": "Y", "value": "2"}]}, {"name": "b"}],

@@ -1,0 +1,1 @@
+"""Holds the rules that Veil copies from Kubernetes. They are pure, and every package may import them."""

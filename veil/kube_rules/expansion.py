@@ -1,0 +1,87 @@
+"""Replaces ``$(NAME)`` in commands, arguments and variables. Pure.
+
+A kubelet makes one sign of every ``$$``. Veil's hosts do so only before a reference, and stored templates rely on that.
+"""
+
+import re
+from collections import ChainMap
+from collections.abc import Iterable, Mapping
+
+from veil.errors import LimitExceeded
+
+REPLACED_MAX_CHARS = 2 << 20
+"""How much the references of a container's variables, or of its arguments, may stand for together. Linux starts no program that
+has more, and forty variables that each name the last one twice would fill any memory."""
+
+_REFERENCE = re.compile(r"(\$?)\$\(([^)]*)(\)?)")
+"""It also matches what is never closed, or each ``$(`` of that would be read to the end."""
+_REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\(([^)]*)(\)?)")
+
+
+class Expansion:
+    """Replaces references in any number of texts, within one limit. Raises LimitExceeded."""
+
+    def __init__(self, variables: Mapping[str, str], *, max_chars: int = REPLACED_MAX_CHARS) -> None:
+        self._variables = variables
+        self._max_chars = self._left_chars = max_chars
+
+    def as_host(self, text: str) -> str:
+        return _REFERENCE.sub(self._for_host, text)
+
+    def as_kubelet(self, text: str) -> str:
+        return _REFERENCE_OR_ESCAPE.sub(self._for_kubelet, text)
+
+    def _for_host(self, match: re.Match[str]) -> str:
+        escaped, name, closed = match.groups()
+        if not closed:
+            return match[0]
+        return match[0][1:] if escaped else self._value(name)
+
+    def _for_kubelet(self, match: re.Match[str]) -> str:
+        name, closed = match.groups()
+        return self._value(name) if closed else match[0].replace("$$", "$")
+
+    def _value(self, name: str) -> str:
+        if (value := self._variables.get(name)) is None:
+            return f"$({name})"
+        self._left_chars -= len(value)
+        if self._left_chars < 0:
+            raise LimitExceeded(f"a container's $(…) stand for more than {self._max_chars >> 20} MiB: give large texts as files")
+        return value
+
+
+def referenced(text: str) -> list[str]:
+    """Returns the names that a kubelet looks up for ``text``."""
+    return [name for name, closed in _REFERENCE_OR_ESCAPE.findall(text) if closed]
+
+
+def expanded(text: str, variables: Mapping[str, str]) -> str:
+    """Returns ``text`` with the values of ``variables``. Raises LimitExceeded.
+
+    What names none of them stays, as does ``$$(NAME)`` without its first sign.
+
+    Elsewhere ``$$`` is the shell's own, and is left alone.
+    """
+    return Expansion(variables).as_host(text)
+
+
+def expanded_words(words: Iterable[str], variables: Mapping[str, str]) -> tuple[str, ...]:
+    """Returns each word as :func:`expanded` does. Raises LimitExceeded for all of them together."""
+    return tuple(map(Expansion(variables).as_host, words))
+
+
+def literal(text: str) -> str:
+    """Returns what :func:`expanded` makes into ``text`` again."""
+    return _REFERENCE.sub(lambda found: f"${found[0]}" if found[3] else found[0], text)
+
+
+def environment(entries: Iterable[tuple[str, str]], known: Mapping[str, str]) -> dict[str, str]:
+    """Returns variables in their order: each may name the ones before it, and those that are ``known``.
+
+    Raises LimitExceeded.
+    """
+    found: dict[str, str] = {}
+    replaced = Expansion(ChainMap(dict(known), found)).as_host
+    for name, value in entries:
+        found[name] = replaced(value)
+    return found
