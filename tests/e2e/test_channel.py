@@ -55,6 +55,7 @@ def containers(cluster: Cluster) -> set[str]:
 
 
 @pytest.mark.e2e
+@pytest.mark.plain
 @pytest.mark.skipif("VEIL_TEST_CHANNEL" not in os.environ, reason="it has a slow chain of its own: `make test-channel`")
 def test_workloads_run_before_the_next_block_and_stay_when_the_channel_goes(slow: Cluster, manifest: Callable[..., Path]) -> None:
     path = manifest("web", replicas=3)

@@ -53,9 +53,13 @@ EARLIER: Counter[tuple[Path, bytes]] = Counter()
 CBOR's five bytes are in a gigabyte of keys by chance in 1e9 / 2**40 = 0.1 % of all runs, and in a new megabyte in 1e-6.
 """
 
+CAPTURED_BEFORE: Counter[Path] = Counter()
+"""How long each capture was before the workload was applied. It only grows, and begins with the whole ceremony."""
+
 
 @pytest.fixture(scope="module")
 def okapi(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    CAPTURED_BEFORE.update({path: path.stat().st_size for path in cluster.directory.glob("nodes/*/capture.bin")})
     there = files(cluster, SECOND) | files(cluster, THIRD) | given(cluster)
     EARLIER.update({(path, CBOR): data.count(CBOR) for path, data in there.items()})
     path = tmp_path_factory.mktemp("parties") / "okapi.yaml"
@@ -72,8 +76,14 @@ def files(cluster: Cluster, name: str) -> dict[Path, bytes]:
     found = {}
     for path in directory.rglob("*"):
         if path.is_file() and "containerd" not in path.parts and path.stat().st_size < 64_000_000:
-            found[path] = path.read_bytes()
+            found[path] = read(path)
     return found
+
+
+def read(path: Path) -> bytes:
+    with path.open("rb") as file:
+        file.seek(CAPTURED_BEFORE[path])
+        return file.read()
 
 
 def hits(found: dict[Path, bytes]) -> set[str]:
@@ -83,7 +93,7 @@ def hits(found: dict[Path, bytes]) -> set[str]:
 def given(cluster: Cluster) -> dict[Path, bytes]:
     """What nodes gave each other, as each receiver has it once it has opened it."""
     paths = [Path(node["directory"]) / "capture.bin" for node in cluster.members.values()]
-    return {path: path.read_bytes() for path in paths}
+    return {path: read(path) for path in paths}
 
 
 def play_owner(cluster: Cluster) -> None:

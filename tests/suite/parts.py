@@ -107,6 +107,11 @@ _SLOW_CHAIN = (
     "test_contracts.py::test_forge_finds_nothing_in_a_short_run_of_what_is_committed",
     "test_storms.py::test_any_moves_with_reorgs_between_them",
 )
+_SLOW_E2E = (
+    "tests/e2e/test_gitops.py::test_the_next_home_node_goes_on_where_one_was_killed",
+    "tests/e2e/test_busy_machine.py",
+    "tests/e2e/test_restart.py::test_a_stopped_cluster_comes_back",
+)
 _SLOW_FHE = ("test_joint_epoch.py", "test_malformed.py", "test_reference_plan.py", "test_sizes.py", "test_top.py")
 
 # Parts with several workers mostly wait, for blocks or a back-off, or compute on one thread half of the time.
@@ -129,7 +134,7 @@ REST = (
     _integration("suite"),
     _integration("guardian"),
     _integration("manifest"),
-    _end_to_end("e2e", "founded", "tests/e2e", "-m", "not plain"),
+    replace(_end_to_end("e2e", "founded", "tests/e2e", "-m", "not plain"), slow=_SLOW_E2E),
     Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),
 )
 """`make test-rest`. Long parts come first, so that the lanes end together."""
