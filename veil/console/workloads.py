@@ -18,6 +18,7 @@ from veil.kube_rules.selectors import dig
 from veil.manifest.autoscalers import metrics_of, scales
 from veil.manifest.claims import claims_in
 from veil.manifest.kubernetes import daemonsets, deployments, statefulsets
+from veil.manifest.kubernetes.shared_names import kind_of
 from veil.manifest.network.services import listed
 from veil.types import Obj
 
@@ -82,6 +83,7 @@ async def _related(asked: _WorkloadRequest) -> Obj:
     names = [one for one in listed([live], services) if one.workloads]
     is_counted = deployments.holds(live) or statefulsets.holds(live)
     return {
+        "kind": kind_of(live) if dig(live, ["spec", "template"]) else None,  # only the template tells a single Pod
         "scales": is_counted,
         "rollsOut": is_counted or daemonsets.holds(live),
         "services": [

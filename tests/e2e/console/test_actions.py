@@ -153,3 +153,18 @@ async def test_it_hides_what_the_user_may_not_do(sample: SampleConsole, page: An
     await enter(page, sample.address("none"))
     await expect(page.locator("main")).to_contain_text("You have no role yet")
     await expect(page.get_by_role("navigation")).to_have_text("Overview")
+
+
+async def test_a_crashing_workload_shows_its_state_its_source_and_its_last_lines(sample: SampleConsole, page: Any) -> None:
+    store = sample.node.store
+    workload, instance = store.get("Workload", "default", "mail"), store.get("Instance", "default", "mail-1-1")
+    metadata = workload["metadata"] | {"labels": {"veil.dev/gitsource": "shop"}}
+    store.put(workload | {"metadata": metadata, "status": {"conditions": [condition("Available", False, "CrashLoopBackOff")]}})
+    store.put(instance | {"status": instance["status"] | {"phase": "Creating", "reason": "CrashLoopBackOff"}})
+    sample.node.logs.lines["mail-1-1"] = [b"no database\n"]
+    await enter(page, sample.address(), "workloads/default/mail")
+    for text in ("StateCrashing", "KindDeployment", "Git sourceshop"):
+        await expect(page.locator(".facts")).to_contain_text(text)
+    await expect(page.get_by_role("row").filter(has_text="mail-1-1").first).to_contain_text("Crashing")
+    for text in ("veil logs mail-1-1 -n default", "commit it to Git", "no database"):
+        await expect(page.locator(".reason")).to_contain_text(text)

@@ -155,3 +155,9 @@ test("a stuck rollout and failing backups need a person; another organisation's 
 });
 
 test("an approver sees the characters that would reorder a command", () => assert.equal(visibly("é\u202e\n"), "é\\u{202e}\\u{a}"));
+
+test("a crash loop is one row of events, and a single restart keeps its own", () => {
+  const loop = ["Placed", "Restarting", "CrashLoopBackOff", "Restarted"].map((reason, minute) => event("web-0", reason, minute));
+  const rows = together([...loop, { ...event("web-0", "CrashLoopBackOff", 5), message: "newest" }, event("web-1", "Restarted", 6)]);
+  assert.deepEqual(rows.map(({ message, names }) => [message, ...names]), [["Restarted", "web-1"], ["newest", "web-0"], ["Placed", "web-0"]]);
+});

@@ -1,5 +1,5 @@
 /** Works out who has to do what, from what the node shows. Each trouble is `{who, what, detail, todo, to}`. */
-import { conditionOf, counted, fares, ownNode, plain, saying } from "./words.js";
+import { adviceFor, conditionOf, counted, fares, ownNode, plain, saying } from "./words.js";
 
 const operatorOf = ({ metadata, status }) => status.organisationName || `the operator of ${metadata.name}`;
 const inNamespace = ({ metadata: { namespace, name } }, screen) => ({ who: `users of ${namespace}`, to: [screen, namespace, name] });
@@ -27,12 +27,12 @@ export const ofNodes = (nodes, words) => {
 /** False for a workload of another organisation, whose state this node does not get. */
 export const isKnown = (workload) => !workload.status?.conditions?.some(({ reason }) => reason === "Withheld");
 
-const UNWELL = { Failed: "has failed", Waiting: "waits for a node", Starting: "is not ready", Unknown: "has not reported yet" };
+const UNWELL = { Failed: "has failed", Crashing: "keeps crashing", Waiting: "waits for a node", Starting: "is not ready", Unknown: "has not reported yet" };
 
 export const ofWorkloads = (workloads, words) => workloads.filter(isKnown).flatMap((one) => {
   const state = fares(one), stuck = ["Progressing", "Placed"].map((type) => conditionOf(one, type)).find(({ status }) => status === "False");
   const [how, cause] = state.state in UNWELL ? [UNWELL[state.state], state] : ["runs, but its last change waits", state.state === "Available" && stuck];
-  return cause ? [{ ...inNamespace(one, "workloads"), what: `Workload ${one.metadata.name} ${how}`, detail: saying(cause), todo: words[cause.reason]?.todo }] : [];
+  return cause ? [{ ...inNamespace(one, "workloads"), what: `Workload ${one.metadata.name} ${how}`, detail: saying(cause), todo: adviceFor(words[cause.reason]?.todo, one) }] : [];
 });
 
 export const ofClaims = (claims) => claims.filter(({ status }) => status?.veilBackup?.failing)

@@ -1,6 +1,6 @@
 /** What states, conditions and times are called, for people. */
 const GOOD = new Set(["True", "Running", "Available", "Complete", "Succeeded", "Active", "alive", "ok", "agreed", "Normal"]);
-const BAD = new Set(["False", "Failed", "Gone", "dead", "lie", "Warning"]);
+const BAD = new Set(["False", "Failed", "Crashing", "Gone", "dead", "lie", "Warning"]);
 const OVER = new Set(["Retired", "Later", "left"]);
 
 export const markOf = (state) => (GOOD.has(state) ? "good" : BAD.has(state) ? "bad" : OVER.has(state) ? "over" : "wait");
@@ -44,6 +44,22 @@ export const whose = (overview, address = "") => overview?.accounts[address.toLo
 
 export const conditionOf = (object, type) => object.status?.conditions?.find((one) => one.type === type) ?? {};
 
+export const CRASH_LOOP = "CrashLoopBackOff";
+
+export const instanceState = ({ status }) => {
+  if (status?.reason === CRASH_LOOP) return "Crashing";
+  return status?.phase === "Running" && !status.ready ? "Not ready" : status?.phase ?? "Pending";
+};
+
+/** The name of the GitSource that wrote an object. */
+export const sourceOf = ({ metadata }) => metadata.labels?.["veil.dev/gitsource"];
+
+/** A reason's advice for one workload, with a command that can be pasted. A sync would undo a change that is not in Git. */
+export const adviceFor = (todo, workload, instance = `workload/${workload.metadata.name}`) => {
+  const advice = todo?.replace("logs INSTANCE", `logs ${instance} -n ${workload.metadata.namespace}`);
+  return sourceOf(workload) ? advice?.replace("apply it again", "commit it to Git") : advice;
+};
+
 /** How a workload fares: `{state, reason, message}`, the last two only where it is not well. */
 export const fares = (workload) => {
   const is = (type, status) => conditionOf(workload, type).status === status;
@@ -52,6 +68,7 @@ export const fares = (workload) => {
   if (is("Complete", "True")) return { state: "Complete" };
   if (is("Available", "True")) return { state: "Available" };
   if (is("Placed", "False")) return why("Waiting", "Placed");
+  if (conditionOf(workload, "Available").reason === CRASH_LOOP) return why("Crashing", "Available");
   return is("Available", "False") ? why("Starting", "Available") : why("Unknown", "Available");
 };
 
@@ -129,12 +146,18 @@ export const subjectOf = ({ metadata: { namespace }, of, names, involvedObject: 
   return { text: `${namespace}/${names.size > 1 ? `${of}: ${names.size} instances` : name}`, to: [kind === "GitSource" ? "sources" : "workloads", namespace, of] };
 };
 
+/** The one row of a crash loop stands for these too. */
+const IN_CRASH_LOOP = new Set(["Restarting", "Restarted"]);
+const objectOf = ({ metadata, involvedObject }) => `${metadata.namespace}/${involvedObject.name}`;
+
 /** Events, newest first; what happened to several objects of one workload in the same words is told once: `{names, …event}`. */
 export const together = (events) => {
   const found = new Map();
+  const looping = new Set(events.filter(({ reason }) => reason === CRASH_LOOP).map(objectOf));
   for (const event of events.toSorted((one, other) => other.lastTimestamp.localeCompare(one.lastTimestamp))) {
+    if (IN_CRASH_LOOP.has(event.reason) && looping.has(objectOf(event))) continue;
     const of = event.metadata.labels?.["veil.dev/workload"] ?? event.involvedObject.name;
-    const what = [event.metadata.namespace, of, event.reason, event.message].join("\n");
+    const what = [event.metadata.namespace, of, event.reason, event.reason === CRASH_LOOP ? "" : event.message].join("\n");
     const known = found.get(what);
     if (known) known.names.add(event.involvedObject.name), (known.count += event.count ?? 1);
     else found.set(what, { ...event, of, names: new Set([event.involvedObject.name]), count: event.count ?? 1 });

@@ -40,6 +40,7 @@ class DecryptionBudget:
         self._clock = clock
         self._paced: tuple[Epoch, float] | None = None
         self._recent = 0
+        self._has_older = False
 
     @property
     def verdict(self) -> ConditionVerdict:
@@ -68,11 +69,15 @@ class DecryptionBudget:
             return None
         limit = limit_by(self._rounds, parts.key_epoch, self._policy(), padded=parts.encryptor.pads_demands)
         recent = min(self._recently(Epoch(parts.key_epoch.epoch)), limit.used)
-        return {"left": limit.left, "allowed": limit.allowed, "days": limit.left * PACE_DAYS // recent if recent else None}
+        days = limit.left * PACE_DAYS // recent if recent else None
+        if days is not None and days >= WARN_DAYS and not self._has_older:
+            days = None  # the decisions of a young epoch may be those of an hour, so the figure is only an upper bound
+        return {"left": limit.left, "allowed": limit.allowed, "days": days}
 
     def _recently(self, epoch: Epoch) -> int:
         """Returns how many decisions of ``epoch`` fell into the last PACE_DAYS."""
         now_s = self._clock.now_s()
         if (paced := (epoch, now_s // PACE_KEPT_S)) != self._paced:
             self._paced, self._recent = paced, self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
+            self._has_older = self._rounds.count(epoch) > self._recent
         return self._recent

@@ -24,7 +24,7 @@ def journal(tmp_path: Path) -> Iterator[Journal]:
     journal.close()
 
 
-def spend(journal: Journal, number: int, *candidates: PeerId, epoch: int = 1) -> None:
+def spend(journal: Journal, number: int, *candidates: PeerId, epoch: int = 1, at_s: int = 0) -> None:
     telemetry = {peer: Digest(peer[:1] + bytes([number]) * 31) for peer in candidates}
     round = RoundId(bytes([number]) * 16)
     spent = SpentRound(
@@ -36,7 +36,7 @@ def spend(journal: Journal, number: int, *candidates: PeerId, epoch: int = 1) ->
         circuit="c",
         quorum=(1, 2),
         evaluation=bytes(32),
-        at_s=0,
+        at_s=at_s,
         telemetry=telemetry,
     )
     assert journal.rounds.spend(spent)
@@ -109,3 +109,10 @@ def test_a_cluster_that_has_spent_its_512_goes_on_where_it_has_pads(padded: bool
 def test_without_an_epoch_nothing_is_missing(journal: Journal) -> None:
     assert DecryptionBudget(journal.rounds, lambda: None, ClusterPolicy, HandClock()).verdict.well
     assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) is None
+
+
+def test_less_than_a_week_of_decisions_promises_no_days(journal: Journal) -> None:
+    spend(journal, 0, ALICE)
+    assert budget_of(journal, 100, day=0).outlook() == {"left": 99, "allowed": 100, "days": None}
+    spend(journal, 1, ALICE, at_s=8 * DAY_S)
+    assert budget_of(journal, 100, day=8).outlook() == {"left": 98, "allowed": 100, "days": 98 * 7}

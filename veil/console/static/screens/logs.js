@@ -2,7 +2,7 @@ import { addText, endText, forget, noLines } from "../lines.js";
 import { follow } from "../live.js";
 import { API, Command, html, useEffect, useObjects, useRef, useState } from "../ui.js";
 
-const TAIL = 500, NEAR_PX = 40;
+const TAIL = 500, LAST_LINES = 10, NEAR_PX = 40;
 
 /** The logs of `names`, each with what is to be said of it: `[log, said]`. */
 const useLogs = (namespace, names) => {
@@ -50,6 +50,11 @@ const Text = ({ namespace, names }) => {
     ${log.dropped > 0 && html`<p class="note">${log.dropped} older lines are hidden</p>`}
     <div class="text" ref=${box} onScroll=${look} tabindex="0" role="log" aria-label="Log">${shown.map(({ number, source, text }) =>
       html`<div key=${number}>${names.length > 1 && html`<b>${source} </b>`}${text}</div>`)}</div>`;
+};
+
+export const LastLines = ({ namespace, name }) => {
+  const [{ lines }] = useLogs(namespace, [name]);
+  return lines.length > 0 && html`<pre class="text low" tabindex="0" role="log" aria-label=${`Last lines of ${name}`}>${lines.slice(-LAST_LINES).map(({ text }) => text).join("\n")}</pre>`;
 };
 
 const OfWorkload = ({ namespace, name }) => {

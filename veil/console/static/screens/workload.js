@@ -2,8 +2,9 @@
 import { useRights } from "../rights.js";
 import { Table, useFilter } from "../table.js";
 import { API, Away, Command, Facts, Go, html, List, Mark, Problem, Sentence, useAnswer, useMemo, useObjects, usePolled, useState } from "../ui.js";
-import { age, conditionOf, fares, markOf, plain, readiness, reasons, saying, shortImage, used } from "../words.js";
+import { adviceFor, age, conditionOf, CRASH_LOOP, fares, instanceState, markOf, plain, readiness, reasons, saying, shortImage, sourceOf, used } from "../words.js";
 import { Happened } from "./events.js";
+import { LastLines } from "./logs.js";
 import { lastBackup } from "./storage.js";
 import { Use } from "./use.js";
 import { WorkloadActions } from "./workload_actions.js";
@@ -16,7 +17,7 @@ const AROUND = { log: "get instances/log", shell: "create pods/exec", instances:
 /** With what each uses, where the node says it. */
 const instanceColumns = (use, may) => [
   ["Name", ({ metadata }) => metadata.name],
-  ["State", ({ status }) => html`<${Mark} state=${status?.phase === "Running" && !status.ready ? "Not ready" : status?.phase ?? "Pending"} />`, "7.5rem"],
+  ["State", (instance) => html`<${Mark} state=${instanceState(instance)} />`, "7.5rem"],
   ["Restarts", ({ status }) => status?.restarts ?? 0, "6rem", "minor"],
   ["Node", ({ status }) => status?.node, "8rem", "minor"],
   ...Object.entries({ CPU: "cpu", Memory: "memory", Disk: "disk" }).filter(([, part]) => [...use.values()].some((one) => one[part])).map(([title, part]) => [title, ({ metadata }) => use.get(metadata.name)?.[part], "5.5rem", "minor"]),
@@ -29,15 +30,16 @@ const named = ({ node, peer }) => node || peer;
 const ROUNDS = {
   When: (one) => `${age(one.openedAt)} ago, by ${named(one.coordinator)}`,
   Result: (one) => html`<span class=${one.outcome === "Placed" ? "good" : "wait"}>${plain(one.outcome) || "under way"}</span> <span class="note">${one.message}</span>`,
-  Replicas: (one) => one.replicas.join(", "),
+  For: (one) => `${one.replicas.length === 1 ? "replica" : "replicas"} ${one.replicas.map((number) => `#${number}`).join(", ")}`,
   "Nodes asked": (one) => one.candidates,
   "Left out": (one) => one.leftOut.map((left) => `${named(left)}: ${plain(left.reason).toLowerCase()}`).join(", ") || "none",
   Took: ({ steps }) => steps.length > 0 && `${(steps.at(-1).afterMilliseconds / 1000).toFixed(1)} s`,
 };
 
-const Why = ({ found: { reason, message, names }, words }) => html`<div class="reason">
+const Why = ({ found: { reason, message, names }, words, workload, mayReadLog }) => html`<div class="reason">
   <p><strong>${names.slice(0, NAMED_MAX).join(", ")}${names.length > NAMED_MAX && ` and ${names.length - NAMED_MAX} more`}: ${plain(reason) || "not started yet"}</strong></p>
-  <p><${Sentence} text=${words[reason]?.meaning} /></p><p><${Sentence} text=${words[reason]?.todo} /></p>${message && html`<p class="note">${message}</p>`}</div>`;
+  <p><${Sentence} text=${words[reason]?.meaning} /></p><p><${Sentence} text=${adviceFor(words[reason]?.todo, workload, names[0])} /></p>${message && html`<p class="note">${message}</p>`}
+  ${reason === CRASH_LOOP && mayReadLog && html`<${LastLines} namespace=${workload.metadata.namespace} name=${names[0]} />`}</div>`;
 
 const aimOf = ({ resource, containerResource }) => {
   const { name, target } = resource ?? containerResource ?? {};
@@ -66,13 +68,14 @@ export const Workload = ({ namespace, name, go, words }) => {
   const [filter, found] = useFilter(instances.list, "instances", ({ metadata, status }) => `${metadata.name} ${status?.phase} ${status?.node} ${status?.reason}`);
   return html`<h1>${namespace}/${name}</h1><${Away} of=${workloads} />
     ${workloads.whole && !workload && html`<p role="status">There is no such workload.</p>`}
-    ${workload && html`<${Facts} facts=${{ State: html`<${Mark} state=${state.state} /> ${state.message}`, Ready: readiness(workload), Image: imagesOf(workload) }} />`}
+    ${workload && html`<${Facts} facts=${{ State: html`<${Mark} state=${state.state} /> ${state.message}`, Ready: readiness(workload), Kind: related?.kind, Image: imagesOf(workload),
+      "Git source": sourceOf(workload) && html`<${Go} to=${["sources", namespace, sourceOf(workload)]}>${sourceOf(workload)}<//>` }} />`}
     ${workload && may.known && (related || problem) && html`<div class="bar" role="group" aria-label="Actions">
       ${around.log && html`<a class="button main" href=${`#logs/${namespace}/workload/${name}`}>Log of all replicas</a>`}
       ${may.patch && html`<a class="button" href=${`#apply/workloads/${namespace}/${name}`}>Change it</a>`}
       <${WorkloadActions} workload=${workload} related=${related} may=${may} go=${go} done=${setDone} /></div>`}
     <p role="status">${done}</p><${Problem} text=${!workloads.away && problem} />
-    ${waiting.map((found) => html`<${Why} key=${found.reason} found=${found} words=${words} />`)}
+    ${workload && waiting.map((found) => html`<${Why} key=${found.reason} found=${found} words=${words} workload=${workload} mayReadLog=${around.log} />`)}
     ${related && html`<${Related} of=${related} />`}
     ${around.instances !== false && html`<h2>Instances</h2>${instances.list.length > FILTERED_FROM && html`<div class="bar">${filter}</div>`}
       <${Table} label="Instances" columns=${instanceColumns(used(metrics), around)} rows=${found} open=${around.log ? ({ metadata }) => go("logs", namespace, metadata.name) : null} empty=${instances.whole && "no instance"} />`}
