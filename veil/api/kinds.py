@@ -444,6 +444,7 @@ POD = Kind(
         Column("Status", "status.veilStatus"),
         Column("Restarts", "status.veilRestarts", "integer"),
         _AGE,
+        Column("IP", "status.podIP", priority=1),
         Column("Node", "spec.nodeName", priority=1),
     ),
     categories=(),

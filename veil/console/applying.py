@@ -9,6 +9,7 @@ from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 from veil.errors import ManifestInvalid
 from veil.manifest.fates.verdicts import rulings
+from veil.manifest.kubernetes.shared_names import printed_kind
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import read_given
 from veil.manifest.values.yaml_text import as_yaml
@@ -31,7 +32,7 @@ async def respond(request: web.Request, node: Upstream, namespace: str) -> web.R
     done, errors = [], []
     for given in sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"])):
         obj = _in_namespace(given.obj, namespace)
-        name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
+        name = f"{printed_kind(given.written_as) or of_object(obj).singular}/{obj['metadata']['name']}"
         try:
             problem = await _apply(obj, given.written_as, node, source=request.remote or "", dry_run=dry_run)
         except FAILURES as error:

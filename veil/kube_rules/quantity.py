@@ -35,6 +35,18 @@ def parse_bytes(value: str | float) -> int:
     return _whole(amount, value, f"is not a whole number of bytes{hint}")
 
 
+def in_whole_bytes(value: str | float) -> str | float:
+    """Returns a size with a fraction of a byte rounded up, and anything else as it is.
+
+    Below 1Ki the fraction stays, for :func:`parse_bytes` to refuse: ``100m`` is a mistake for ``100Mi``.
+    """
+    try:
+        size = _parse(value)
+    except InvalidInput:
+        return value
+    return value if size.denominator == 1 or size < _BINARY["Ki"] else str(ceil(size))
+
+
 def parse_count(value: str | float) -> int:
     """Returns the quantity as a whole number. Raises InvalidInput."""
     return _whole(_parse(value), value, "is not a whole number")

@@ -102,10 +102,12 @@ async def test_a_part_that_is_down_is_named(served: FakeNode, kubectl: Run) -> N
 
 async def test_pods_and_logs(served: FakeNode, kubectl: Run) -> None:
     await kubectl("apply", "-f", "-", stdin=text())
-    served.store.put(an_instance(node="n1", startedAt="2026-01-01T00:00:00Z"))
+    served.store.put(
+        an_instance(node="n1", containers=[{"name": "main", "address": "192.0.2.7"}], startedAt="2026-01-01T00:00:00Z")
+    )
     served.logs.lines["hello-1-0"] = [b"one\n", b"two\n"]
     pods = (await kubectl("get", "pods", "-o", "wide")).out.splitlines()[1].split()
-    assert (pods[:4], pods[-1]) == (["hello-1-0", "1/1", "Running", "0"], "n1")
+    assert (pods[:4], pods[-2:]) == (["hello-1-0", "1/1", "Running", "0"], ["192.0.2.7", "n1"])
     assert (await kubectl("logs", "hello-1-0")).out == "one\ntwo\n"
     assert (await kubectl("logs", "hello-1-0", "--tail=1", "--since=1m")).out == "two\n"
     following = asyncio.create_task(kubectl("logs", "-f", "hello-1-0"))

@@ -54,6 +54,7 @@ def from_secret(name: str, key: str, **more: bool) -> Obj:
         (bound_pod(runtimeClassName=None), "only if it asks to"),
         (bound_pod({"ports": [{"hostPort": 80}]}), "hostPort"),
         (bound_pod() | {"metadata": {"namespace": "shop", "labels": {"app": "db"}}}, "NetworkPolicy closed"),
+        (bound_pod() | {"metadata": {"namespace": "kube-system", "ownerReferences": [{"kind": "DaemonSet"}]}}, "no DaemonSet"),
         (mounting({"nfs": {}}), "stays in this cluster"),
         (mounting({"secret": {"secretName": "private"}}), "would read the Secret private"),
         (mounting({"projected": {"sources": [{"secret": {"name": "private", "optional": True}}]}}), "would read"),

@@ -22,6 +22,8 @@ from veil.manifest.kubernetes import bare_pods, controller_revisions, deployment
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
 from veil.manifest.kubernetes.task_pools import is_pool
+from veil.manifest.sidecars import lasting
+from veil.manifest.values.whole_bytes import with_whole_bytes
 from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients
@@ -53,11 +55,8 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
             shown["metadata"] |= {"name": obj["spec"]["workload"], "uid": obj["metadata"]["annotations"][SINGLE_POD]}
             shown["status"].pop("containerStatuses", None)
         return with_defaults(shown)
-    if kind is BARE_POD and (record := ended(obj)) is not None and desired_of(obj).is_over:
-        phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
-        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": phase}}
-    if kind is BARE_POD and obj["metadata"].get("deletionTimestamp") and not desired_of(obj).replicas:
-        return with_defaults(bare_pods.pod_of(obj)) | {"status": {"phase": "Failed", "veilStatus": "Terminating"}}
+    if kind is BARE_POD:
+        return _without_instance(obj)
     if kind.resource == JOBS:  # programs read a status as soon as they have created it
         return with_defaults(with_uid_labels(jobs.job_of({"status": {}} | obj), obj))
     if kind.resource == CORE_NODES:
@@ -80,6 +79,17 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         return with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
     phase = "Terminating" if obj["metadata"].get("deletionTimestamp") else "Active"
     return {**obj, "apiVersion": kind.resource.api_version, "status": {**(obj.get("status") or {}), "phase": phase}}
+
+
+def _without_instance(workload: Obj) -> Obj:
+    """Returns a single Pod as far as its Workload tells, with the columns of `kubectl get pods`."""
+    phase = column = "Pending"
+    if (record := ended(workload)) is not None and desired_of(workload).is_over:
+        phase = column = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
+    elif workload["metadata"].get("deletionTimestamp") and not desired_of(workload).replicas:
+        phase, column = "Failed", "Terminating"
+    shown = with_defaults(bare_pods.pod_of(workload))
+    return shown | {"status": {"phase": phase, "veilStatus": column, "veilReady": f"0/{len(lasting(shown['spec']))}"}}
 
 
 def _present(revision: Obj, store: ObjectStore) -> Obj | None:
@@ -121,6 +131,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
     """
     if kind.stored == "GitSource":
         return _without_copies(obj)
+    obj = with_whole_bytes(obj)
     wanted = (kind.resource.api_version, kind.resource.kind)
     form = form_of(*(("v1", "Namespace") if kind.stored == "Namespace" else wanted))
     if form is None or kind.view:

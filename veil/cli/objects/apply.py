@@ -68,6 +68,7 @@ def apply(
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotSeenYet
     from veil.kube_rules.selectors import selector as matching
+    from veil.manifest.kubernetes.shared_names import printed_kind
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
@@ -76,9 +77,15 @@ def apply(
     described = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
     described = [one for one in described if is_selected(one.obj)]
     given = to_apply(described, node, namespace)
+
+    def name_of(obj: "Obj", written_as: str) -> str:
+        """Programs read `-o name`, which keeps the stored kind."""
+        kind = "" if output else printed_kind(written_as)
+        return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
+
     if dry_run == "client":
-        for obj in (one.obj for one in given):
-            name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
+        for manifest in given:
+            obj, name = manifest.obj, name_of(manifest.obj, manifest.written_as)
             if output in ("json", "yaml"):
                 click.echo(dump(obj, output))
             else:
@@ -110,9 +117,9 @@ def apply(
             print_warning(error.message)
             return before, obj
 
-    def tell(result: "tuple[Obj | None, Obj]") -> None:
-        before, after = result
-        name = f"{of_object(after).singular}/{after['metadata']['name']}"
+    def tell(result: "tuple[str, Obj | None, Obj]") -> None:
+        written_as, before, after = result
+        name = name_of(after, written_as)
         if output in ("json", "yaml"):
             click.echo(dump(without_notes(after), output))
         else:
@@ -123,7 +130,7 @@ def apply(
     several(
         connection,
         independent(placed, lambda one: _turn_of(one.obj)),
-        apply_one,
+        lambda client, manifest: (manifest.written_as, *apply_one(client, manifest)),
         tell,
         Deed(
             "applying",

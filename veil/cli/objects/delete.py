@@ -76,7 +76,7 @@ def delete(
         one, uid = result
         if uid is not None:
             gone.append((one, uid))
-            click.echo(f"{one[0].singular}/{one[2]} deleted")
+            click.echo(f"{_kind_of(one)}/{one[2]} deleted")
 
     if bool(words) == bool(files or kustomize):
         raise ConfigInvalid("name manifests (-f, -k), or a kind and names", hint="`veil delete -f FILE`, `veil delete wl NAME`")
@@ -104,6 +104,15 @@ def delete(
             for one, uid in gone:
                 with progress(f"waiting until {one[0].kind} {one[2]} is gone"):
                     _await_gone(client, one, uid, deadline)
+
+
+def _kind_of(doomed: "Doomed") -> str:
+    resource, _, _, written_as = doomed
+    if not written_as:
+        return resource.singular
+    from veil.manifest.kubernetes.shared_names import printed_kind
+
+    return printed_kind(written_as)
 
 
 def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool) -> "list[Doomed]":

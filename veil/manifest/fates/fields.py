@@ -141,7 +141,9 @@ _UNSUPPORTED: Mapping[str, tuple[Any, ...]] = {
         "containers of a pod share a network and volumes, not their processes: remove it, or run both programs in one container",
         (False,),
     ),
-    "PodSpec.ephemeralContainers": ("remove them, and use exec or a sidecar",),
+    "PodSpec.ephemeralContainers": (
+        "use exec, a sidecar, or `kubectl debug --copy-to NAME --share-processes=false --profile legacy`",
+    ),
     "PodSpec.resourceClaims": (_NO_DEVICES,),
     "PodSpec.resources": ("write the resources into each container",),
     "PodSpec.hostnameOverride": (f"{_HOST_NAME}: remove it",),

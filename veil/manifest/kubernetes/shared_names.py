@@ -22,6 +22,12 @@ def written_as(kind: object, valid: Obj) -> str:
     return kind_of(valid) if kind in WORKLOAD_FORMS else ""
 
 
+def printed_kind(kind: str) -> str:
+    """Returns what :func:`written_as` named as kubectl prints it, such as ``deployment.apps``; empty for none."""
+    group = WORKLOAD_FORMS[kind].api_version.rpartition("/")[0] if kind else ""
+    return f"{kind.lower()}.{group}" if group else kind.lower()
+
+
 def is_other_kind(live: Obj, kind: str) -> bool:
     """True if the stored object is not of the ``kind`` that :func:`written_as` named.
 

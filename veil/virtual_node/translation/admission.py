@@ -22,6 +22,8 @@ def containers_of(pod: Obj) -> list[Obj]:
 
 def admit(pod: Obj, settings: VirtualNodeSettings) -> OpenedNamespace:
     """Returns the rules of the Pod's namespace. Raises InvalidInput with every obstacle."""
+    if any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences", ())):
+        raise InvalidInput("this node is no machine, and runs no DaemonSet: give that the nodeSelector kubernetes.io/os=linux")
     namespace = pod["metadata"]["namespace"]
     if (opened := settings.opened(namespace)) is None:
         raise InvalidInput(closed(namespace))
@@ -46,9 +48,7 @@ def has_dataset(pod: Obj) -> bool:
 
 def _obstacles(pod: Obj, settings: VirtualNodeSettings) -> Iterator[str]:
     spec = pod["spec"]
-    if any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences", ())):
-        yield "this node is no machine, and runs no DaemonSet: give that the nodeSelector kubernetes.io/os=linux"
-    elif spec.get("runtimeClassName", "" if settings.taint else CLASS) != CLASS:
+    if spec.get("runtimeClassName", "" if settings.taint else CLASS) != CLASS:
         yield f"a Pod leaves its cluster only if it asks to: set runtimeClassName: {CLASS}, or keep the Pod off this node"
     shared = [name for name in ("hostNetwork", "hostPID", "hostIPC") if spec.get(name)]
     if any(port.get("hostPort") for one in containers_of(pod) for port in one.get("ports", ())):

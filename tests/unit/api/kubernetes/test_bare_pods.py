@@ -11,7 +11,10 @@ from tests.waiting import ENOUGH_S
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, NotFound
+from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.bare_pods import workload_of
+from veil.manifest.kubernetes.init_resources import in_template
+from veil.manifest.validation.validate import validate_object
 from veil.rollout.instance import new_instance
 
 WEB: dict[str, Any] = {
@@ -147,3 +150,28 @@ async def test_a_deleted_one_is_not_listed_and_lends_its_status_to_no_namesake(s
         served.store.put(first | {"metadata": first["metadata"] | {"uid": "another"}})
         shown = [await client.get(PODS, "web", "default"), *(await client.list(PODS, "default"))["items"]]
         assert [(one["metadata"]["name"], one["status"]["phase"]) for one in shown] == [("web", "Pending")] * 2
+
+
+@pytest.mark.parametrize("size", ["1.2Gi", "1288490188800m"])
+async def test_a_fraction_of_a_byte_is_rounded_up_before_it_is_stored(served: FakeNode, size: str) -> None:
+    container = {"image": "nginx:1", "resources": {"limits": {"memory": size}}, "env": [{"name": "memory", "value": size}]}
+    spec = {"containers": [container | {"name": "web"}], "initContainers": [container | {"name": "first"}]}
+    pod = WEB | {"spec": spec | {"volumes": [{"name": "tmp", "emptyDir": {"sizeLimit": size}}]}}
+    async with served.client() as client:
+        await client.create(PODS, pod, "default")
+        await client.patch(PODS, "web", {"spec": pod["spec"]}, "default")
+    for workload in (served.store.get("Workload", "default", "web"), in_template(validate_object(pod))):
+        template = workload["spec"]["template"]
+        assert template["volumes"][0]["emptyDir"]["sizeLimit"] == "1288490189"
+        for stored in (*template["containers"], *template["initContainers"]):
+            assert (stored["resources"]["limits"]["memory"], stored["env"][0]["value"]) == ("1288490189", size)
+
+
+async def test_one_without_an_instance_fills_its_columns(served: FakeNode) -> None:
+    async with served.client() as client:
+        waiting = await client.create(PODS, WEB | {"spec": WEB["spec"] | {"restartPolicy": "Never"}}, "default")
+        record = WorkOutcome(1, 1, "AllSucceeded", 0).shown()
+        served.store.put(served.store.get("Workload", "default", "web") | {"status": {"ended": record}})
+        ended = await client.get(PODS, "web", "default")
+    columns = [(pod["status"]["veilReady"], pod["status"]["veilStatus"]) for pod in (waiting, ended)]
+    assert columns == [("0/1", "Pending"), ("0/1", "Succeeded")]

@@ -12,6 +12,8 @@ from tests.unit.cli.invocation import Veil
 from veil.manifest.withheld import WITHHELD, spec_without
 from veil.types import Obj
 
+SHOWN = {"Pod": "pod", "Job": "job.batch"} | {kind: f"{kind.lower()}.apps" for kind in ("Deployment", "StatefulSet", "DaemonSet")}
+
 
 def file_of(folder: Path, obj: Obj) -> str:
     path = folder / f"{obj['kind']}.yaml"
@@ -33,8 +35,8 @@ async def test_another_kind_is_refused_or_not_found(veil: Veil, served: FakeNode
     assert code
     assert f'{other} "db" not found' in err
     assert served.store.get("Workload", "default", "db") == before
-    assert (await veil("apply", "-f", own)).out == "workload.veil.dev/db unchanged\n"
-    assert (await veil("delete", "-f", own)).out == "workload.veil.dev/db deleted\n"
+    assert (await veil("apply", "-f", own)).out == f"{SHOWN[there]}/db unchanged\n"
+    assert (await veil("delete", "-f", own)).out == f"{SHOWN[there]}/db deleted\n"
 
 
 @pytest.mark.parametrize(
@@ -80,7 +82,7 @@ async def test_a_node_that_cannot_read_the_template_finds_the_kind(
     live = served.store.get("Workload", "default", "db")
     metadata = {**live["metadata"], "annotations": {WITHHELD: "template"}}
     served.store.put({**live, "metadata": metadata, "spec": spec_without(frozenset({"template"}), live)})
-    assert (await veil("delete", "-f", file)).out == "workload.veil.dev/db deleted\n"
+    assert (await veil("delete", "-f", file)).out == f"{SHOWN[kind]}/db deleted\n"
 
 
 async def test_a_file_that_only_an_earlier_release_accepted_still_deletes_its_object(veil: Veil, tmp_path: Path) -> None:
@@ -88,4 +90,4 @@ async def test_a_file_that_only_an_earlier_release_accepted_still_deletes_its_ob
     earlier = a_pod_owner("Deployment")
     earlier["metadata"]["annotations"] = {"veil.dev/netwrok": "none"}
     assert (await veil("apply", "-f", file_of(tmp_path, earlier))).code
-    assert (await veil("delete", "-f", file_of(tmp_path, earlier))).out == "workload.veil.dev/db deleted\n"
+    assert (await veil("delete", "-f", file_of(tmp_path, earlier))).out == "deployment.apps/db deleted\n"
