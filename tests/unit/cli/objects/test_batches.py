@@ -328,5 +328,5 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= APPLY_LIBRARIES
     assert NOT_FOR_APPLY.isdisjoint(loaded)
     assert {name.split(".")[1] for name in loaded if name.count(".") > 1 and name.startswith("veil.")} == {
-        *("cli", "client", "manifest", "wire")
+        *("cli", "client", "kube_rules", "manifest", "wire")
     }
