@@ -63,7 +63,7 @@ def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj)
 
 def _mask(old: Obj, new: Obj) -> None:
     """Changes both in place: a secret that is the same in both reads the same, another one says on which side it is."""
-    sealed = any(obj.get("spec", {}).get("confidential") for obj in (old, new))
+    sealed = any(_workload_spec(obj).get("confidential") for obj in (old, new))
     olds, news = (dict(_secrets(obj, sealed)) for obj in (old, new))
     values = {where: (place[key], news[where][0][news[where][1]]) for where, (place, key) in olds.items() if where in news}
     for secrets, side in ((olds, "before"), (news, "after")):
@@ -72,12 +72,20 @@ def _mask(old: Obj, new: Obj) -> None:
             place[key] = MASK if one == other else f"{MASK} ({side})"
 
 
+def _workload_spec(obj: Obj) -> Obj:
+    spec: Obj = obj.get("spec", {})
+    return spec.get("workload", {}).get("spec") or spec
+
+
 def _secrets(obj: Obj, sealed: bool) -> Iterator[tuple[tuple[str, str, str], tuple[Obj, str]]]:
     """Yields every secret value: what it is called, and the mapping and key that have it.
 
-    They are the files of secrets, and in a sealed template those of configs and the values of variables too.
+    They are a Secret's data, the files of secrets, and in a sealed template those of configs and the values of variables too.
     """
-    template = obj.get("spec", {}).get("template") or {}
+    if obj.get("kind") == "Secret":
+        data = obj["spec"].get("data") or {}
+        yield from ((("data", "", name), (data, name)) for name in data)
+    template = _workload_spec(obj).get("template") or {}
     for volume in template.get("volumes", ()):
         for part in ("secret", "config") if sealed else ("secret",):
             files = volume.get(part, {}).get("files", {})

@@ -157,3 +157,15 @@ def test_a_line_of_a_text_is_a_line_of_the_difference() -> None:
 
     lines = difference(workload("one\ntwo\nthree\n"), workload("one\n2\nthree\n"), "x")
     assert [line.replace(" ", "") for line in lines if line[0] in "+-"][2:] == ["-two", "+2"]
+
+
+def test_the_data_of_a_secret_is_masked() -> None:
+    head = {"apiVersion": "veil.dev/v1alpha1", "kind": "Secret", "metadata": {"name": "db"}}
+    before, after = ({**head, "spec": {"data": {"a": "c2FtZQ==", "b": text}}} for text in ("b2xk", "bmV3"))
+    assert difference(before, after, "db")[-3:] == ["     a: '***'", "-    b: '*** (before)'", "+    b: '*** (after)'"]
+
+
+def test_the_template_of_a_cron_job_is_masked_like_that_of_a_workload() -> None:
+    template = {"containers": [{"name": "main", "env": [{"name": "A", "value": "hunter2"}]}]}
+    cron_job = a_workload() | {"kind": "CronJob", "spec": {"workload": {"spec": {"confidential": True, "template": template}}}}
+    assert difference(None, cron_job, "hello")[-2].endswith("value: '***'")
