@@ -293,8 +293,11 @@ class ChainReader:
         if self._projection.object(row.kind, row.object_id) != row:
             return
         live = self._store.find(envelope.kind, *_key(envelope))
+        template = parts.template
+        if not parts.complete and parts.record is None and "units" in ((live or {}).get("status") or {}):
+            template = None  # a sync by the GitSource's old record would run hooks again
         try:
-            obj = assemble(row, envelope, parts.body, parts.resources, live, parts.template, parts.record)
+            obj = assemble(row, envelope, parts.body, parts.resources, live, template, parts.record)
             require_readable(obj)
         except (KeyError, TypeError, ValueError, AttributeError, InvalidInput) as error:
             log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from veil.api import field_managers
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
+from veil.gitops.build.random_values import RandomFields
 from veil.gitops.build.units import SyncUnit
 from veil.manifest.git_sources import masked, unmasked
 from veil.manifest.kubernetes.shared_names import written_as
@@ -208,7 +209,7 @@ class Described(NamedTuple):
     written_as: str = ""
     verdicts: tuple[()] = ()
     unit: str = ""
-    random: tuple[()] = ()
+    random: RandomFields = ()
 
 
 class Resolved(NamedTuple):
@@ -223,7 +224,7 @@ class Contents(NamedTuple):
     units: list[SyncUnit]
     warnings: tuple[()] = ()
     secrets: tuple[()] = ()
-    fresh_s: None = None
+    fresh_s: float | None = None
     wants_stored: bool = False
 
 
@@ -238,6 +239,8 @@ class MemoryGit:
         self.units = [SyncUnit()]
         """Each has the files in the folder of its name."""
         self.wait_s: dict[str, float] = {}
+        self.fresh_s: float | None = None
+        self.random: RandomFields = ()
 
     def push(self, *objects: Obj, url: str = "file:///srv/shop.git", force: bool = False, **files: Obj | VeilError) -> str:
         """A commit with exactly these objects. ``files``: by folder and name, with __ for a slash."""
@@ -267,12 +270,12 @@ class MemoryGit:
                     raise content
                 obj = validate_object(content) if content["apiVersion"] == "apps/v1" else deepcopy(content)
                 unit = next((unit.name for unit in self.units if file.startswith(f"{unit.name}/")), "")
-                found.append(Described(obj, file, 1, written_as(content["kind"], obj), unit=unit))
+                found.append(Described(obj, file, 1, written_as(content["kind"], obj), unit=unit, random=self.random))
         ancestors, one = [], resolved.commit
         while one:
             ancestors.append(one)
             one = self.parents[one]
-        return Contents(found, bool(applied) and applied not in ancestors, ["README.md"], self.units)
+        return Contents(found, bool(applied) and applied not in ancestors, ["README.md"], self.units, fresh_s=self.fresh_s)
 
 
 def broken(file: str) -> ManifestInvalid:

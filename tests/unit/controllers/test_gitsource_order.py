@@ -8,6 +8,7 @@ from tests.unit.controllers.gitsource_doubles import workload
 from tests.unit.controllers.gitsource_world import World
 from veil.gitops.build.units import SyncUnit
 from veil.manifest.fates.marks import ARGO_HOOK, DELETE_POLICIES, HELM_HOOK, HOOK_WEIGHT, SYNC_WAVE
+from veil.manifest.withheld import WITHHELD
 from veil.types import Obj
 
 pytestmark = pytest.mark.looptime
@@ -102,6 +103,9 @@ async def test_a_commit_that_an_earlier_release_applied_is_no_event(world: World
     commit = world.git.push(workload("web"), job("migrate", {ARGO_HOOK: "PreSync"}))
     world.api.source()["status"] = {"lastAppliedCommit": commit}
     assert (await synced(world), started(world)) == ("Applied", ["web"])
+    world.api.status().pop("units", None)  # as each write through a home node of 0.8.0 does
+    world.git.push(workload("web"), job("migrate", {ARGO_HOOK: "PreSync"}))
+    assert (await synced(world), started(world)) == ("Applied", ["web"])
 
 
 async def test_a_hook_deletes_no_server_of_its_name(world: World) -> None:
@@ -118,3 +122,52 @@ async def test_a_suspended_unit_is_not_pruned(world: World) -> None:
         world.git.units[1] = SyncUnit("db", is_suspended=is_suspended)
         world.git.push(workload("web"))
         assert (await synced(world), world.api.workloads()) == ("Applied", left)
+
+
+async def test_a_release_below_a_suspended_unit_is_not_pruned(world: World) -> None:
+    world.git.units += [SyncUnit("apps"), SyncUnit("db", parent="apps")]
+    world.git.push(workload("web"), db__db=workload("db"))
+    await synced(world)
+    world.git.units[1:] = [SyncUnit("apps", is_suspended=True)]
+    world.git.push(workload("web"))
+    assert (await synced(world), world.api.workloads()) == ("Applied", {"web", "db"})
+
+
+async def test_a_new_commit_replaces_a_hook_only_while_that_does_not_run(world: World) -> None:
+    for version, running, runs in ((1, 0, 1), (2, 1, 2), (3, 0, 2), (3, 0, 3)):
+        world.git.push(workload("web", f"busybox:{version}"), job("migrate", {ARGO_HOOK: "PreSync"}))
+        assert (await synced(world), started(world)) == ("StepWaits", ["migrate"] * runs)
+        world.api.live("migrate")["status"] = {"active": 1, "readyReplicas": running}
+
+
+async def test_a_remote_base_that_moves_is_applied_in_order(world: World) -> None:
+    world.git.fresh_s = 300
+    commit = world.git.push(workload("mail"))
+    await synced(world)
+    world.git.commits[commit] |= {"a.yaml": workload("db", annotations={SYNC_WAVE: "-1"}), "b.yaml": workload("web")}
+    assert (await synced(world), started(world)) == ("StepWaits", ["mail", "db"])
+
+
+async def test_a_node_that_cannot_read_a_random_value_draws_no_new_one(world: World) -> None:
+    def push(password: str, version: str) -> None:
+        secret = {"kind": "Secret", "spec": {"data": {"password": password}}}
+        world.git.push(workload("db", labels={"version": version}) | secret)
+
+    world.git.random = ((("spec", "data", "password"), "dHdv"),)
+    push("b25l", "1")
+    assert await synced(world) == "Applied"
+    stored = world.api.objects["Secret", "shop", "db"]
+    spec, stored["spec"], stored["metadata"]["annotations"][WITHHELD] = stored["spec"], {}, "spec"
+    push("bmV3", "2")
+    assert (await synced(world), world.api.objects["Secret", "shop", "db"]["spec"]) == ("RenderFailed", {})
+    stored["spec"] = spec
+    del stored["metadata"]["annotations"][WITHHELD]
+    assert (await synced(world), world.api.objects["Secret", "shop", "db"]["spec"]) == ("Applied", spec)
+
+
+async def test_the_status_says_why_a_hook_has_failed(world: World) -> None:
+    world.git.push(job("migrate", {ARGO_HOOK: "PreSync"}))
+    await synced(world)
+    world.api.live("migrate")["status"] = {"conditions": [{"type": "Failed", "status": "True", "reason": "NodeLost"}]}
+    assert await synced(world) == "StepFailed"
+    assert "has failed: NodeLost" in world.api.condition()[2]

@@ -9,7 +9,7 @@ import pytest
 
 from tests.doubles.api import a_gitsource
 from tests.unit.objects.world import Node, World, cluster, namespace, valid
-from veil.errors import LimitExceeded
+from veil.errors import LimitExceeded, MeshUnavailable
 from veil.gitops.finalizer import FINALIZER
 from veil.identity import peer_id_text
 from veil.manifest.withheld import withheld_from
@@ -17,9 +17,9 @@ from veil.mesh.ports import PeerState
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.objects.resealing import Resealing
-from veil.types import Obj
-from veil.wire.codec import encode
-from veil.wire.objects import KINDS, object_id
+from veil.types import Digest, Obj
+from veil.wire.codec import decode, encode
+from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.presence import Presence
 
 SHOP = object_id("default", "shop")
@@ -73,6 +73,24 @@ async def test_a_home_node_forgets_what_was_removed(world: World) -> None:
     assert (await seen(world, home))["status"]["inventory"] == INVENTORY
     await world.first.writer.apply(valid({**source, "status": {"lastAppliedCommit": COMMIT, "inventory": []}}), live)
     assert (await seen(world, home))["status"] == {"lastAppliedCommit": COMMIT, "inventory": []}
+
+
+async def test_a_home_node_does_not_act_on_an_old_record_of_hooks(world: World) -> None:
+    home = world.nodes[1]
+    live = await anchored(world, units=[{"name": ""}])
+    await seen(world, home)
+    await world.first.writer.apply(valid({**a_gitsource(), "status": {"units": [{"name": "", "done": True}]}}), live)
+    row = world.first.projection.object(KINDS["GitSource"], SHOP)
+    assert row is not None
+    digest = Digest(decode(row.envelope, Envelope).resources)
+    record = world.first.mesh.blobs[digest]
+    for node in world.nodes:
+        node.mesh.blobs.pop(digest, None)
+    with pytest.raises(MeshUnavailable):
+        await seen(world, home)
+    assert withheld_from(home.store.get("GitSource", "default", "shop")) == {"spec"}
+    world.first.mesh.blobs[digest] = record
+    assert not withheld_from(await seen(world, home))
 
 
 async def test_nothing_of_it_is_readable_on_the_chain_or_in_the_mesh(world: World) -> None:

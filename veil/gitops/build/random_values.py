@@ -9,9 +9,11 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any, Protocol
 
-from veil.errors import InvalidInput
+from veil.errors import FieldError, InvalidInput, RenderFailed
 from veil.gitops.field_paths import Path, fields_of, set_field, value_at
 from veil.gitops.owner import Identity
+from veil.gitops.status import named
+from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 
 RandomFields = tuple[tuple[Path, Any], ...]
@@ -57,10 +59,15 @@ def without_random(obj: Obj, random: RandomFields) -> Obj:
 
 
 def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, Obj]) -> dict[Identity, Obj]:
-    """Returns the objects that have random fields, with the values that are in use."""
+    """Returns the objects that have random fields, with the values that are in use. Raises RenderFailed."""
     objects = {identity: deepcopy(given.obj) for identity, given in drawn.items() if given.random}
     fields = []
     for identity, obj in objects.items():
+        if withheld_from(live.get(identity)) & {"spec", "template"}:
+            raise RenderFailed(
+                [FieldError("", f"this node cannot read {named(identity)} yet, whose random values have to stay")],
+                hint="start a home node that can read it, or delete the object to get new values",
+            )
         for path, second in drawn[identity].random:
             values = value_at(obj, path), second, value_at(live.get(identity), path)
             fields.append((obj, path, *(_decoded(value) if _is_encoded(obj, path) else value for value in values)))

@@ -4,6 +4,7 @@ Health counts only where something waits for it. So a sick workload holds back n
 depend on it.
 """
 
+import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -55,7 +56,8 @@ class SyncPass:
         )
         self._progress: dict[str, UnitProgress] = {}
         before = recorded(source)
-        if before or plan.hooks or len(commit.units) > 1 or commit.units[0].revision:
+        changes_without_commit = commit.expires_s < math.inf
+        if before or plan.hooks or changes_without_commit or len(commit.units) > 1 or commit.units[0].revision:
             self._progress = {name: self._progress_of(name, before.get(name), is_first=not before) for name in self._units}
 
     @property
@@ -70,21 +72,29 @@ class SyncPass:
             identity: wanted for identity, wanted in self._facts.wanted.items() if wanted.unit == name and not wanted.is_left_out
         }
         revision = self._units[name].revision or digest_of([wanted.digest for wanted in own.values()])
-        if before is None and is_first and not self._facts.is_new:  # an earlier release has applied this commit
-            return UnitProgress(name=name, revision=revision, installed=True, done=True)
+        is_same = bool(own) and all(wanted.digest == self._facts.digests.get(identity) for identity, wanted in own.items())
+        if is_first and (is_same or not self._facts.is_new):  # a node of 0.8.0 has applied it, or has dropped the record
+            before = UnitProgress(name=name, revision=revision, installed=True, done=True)
         if self._units[name].is_suspended:  # its event waits
             return before or UnitProgress(name=name)
         runs = any(identity[0] == "Workload" and identity in self._live for identity in own.keys() - self._plan.hooks)
         progress = continued(before or UnitProgress(name=name, installed=runs), revision, self._commit)
-        progress.objects = [] if name == ROOT else [[identity[0], identity[2]] for identity in own]
+        progress.objects = [] if name == ROOT else [[identity[0], identity[2]] for identity in self._objects_below(name)]
         return progress
+
+    def _objects_below(self, name: str) -> list[Identity]:
+        objects = [identity for identity, wanted in self._facts.wanted.items() if wanted.unit == name]
+        for unit in self._units.values():
+            if unit.parent == name:
+                objects += self._objects_below(unit.name)
+        return objects
 
     async def advance(self, write: Callable[[Sequence[Identity]], Awaitable[Mapping[Identity, Obj]]]) -> SyncObstacle | None:
         """Writes each step that may be written, and returns what holds the others back. Raises what the API raises."""
+        await self._record()
         if not self.has_event:
             await write(sorted(self._changed))
             return None
-        await self._record()
         before: dict[StepName, SyncObstacle | None] = {}
         after: dict[StepName, SyncObstacle | None] = {}
         held: dict[str, SyncObstacle] = {}
@@ -137,12 +147,16 @@ class SyncPass:
             await self._cluster.remove(identity, started["metadata"]["uid"])
         if progress.hooks[key] == SUCCEEDED:
             return None
-        return SyncObstacle(step, identity, Unhealthy("the hook ended with an error", has_failed=True))
+        ailment = ailment_of(started) if started else None
+        why = ailment.why if ailment and ailment.has_failed else "the hook ended with an error"
+        return SyncObstacle(step, identity, Unhealthy(why, has_failed=True))
 
     async def _start(self, identity: Identity, run: str) -> Unhealthy:
         wanted, live = self._facts.wanted[identity], self._live.get(identity)
         if live and not is_to_end(live["spec"]):
             return Unhealthy("a workload that is no Job has the hook's name: rename one of them", has_failed=True)
+        if live and (live.get("status") or {}).get("readyReplicas"):  # half a migration is worse than a late one
+            return Unhealthy(f"the hook's last run has not ended: `veil delete workload/{identity[2]} -n {identity[1]}` stops it")
         if live and not await self._cluster.remove(identity, live["metadata"]["uid"]):
             return Unhealthy("the hook's last run is being deleted")
         await self._cluster.apply(

@@ -31,7 +31,7 @@ def ailment_of(obj: Obj) -> Unhealthy | None:
     if obj["kind"] == "GitSource":
         is_healthy, why = field("Ready", "status") == "True", field("Ready", "reason")
     elif field("Failed", "status") == "True":
-        return Unhealthy(field("Failed", "message"), has_failed=True)
+        return Unhealthy(f"{field('Failed', 'reason')}: {field('Failed', 'message')}", has_failed=True)
     else:
         ends = is_to_end(obj["spec"])
         is_healthy = field("Complete", "status") == "True" if ends else field("Progressing", "reason") in (COMPLETE, PAUSED)

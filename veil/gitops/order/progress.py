@@ -29,7 +29,7 @@ class UnitProgress(msgspec.Struct, kw_only=True, rename="camel"):
     hooks: dict[str, str] = {}
     """Holds the outcomes, by phase and name."""
     objects: list[list[str]] = []
-    """Holds the kinds and names of its objects, which stay while it is suspended."""
+    """Holds the kinds and names of its objects and those of the units below, which stay while it is suspended."""
 
 
 def recorded(source: Obj) -> dict[str, UnitProgress]:
