@@ -4,11 +4,13 @@ import base64
 import hashlib
 import io
 import json
+import ssl
 import subprocess
 import tarfile
 import tempfile
 import threading
 from collections.abc import Iterator
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -19,6 +21,7 @@ from bench.git_server import PASSWORD, USER
 from tests.integration.gitops.git_servers import HttpsServer, Work, workload
 from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.gitops.memory_commit import MemoryCommit, config, flux
+from veil.cli.diagnosis.local_checks import render_finding
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
 from veil.gitops.fetch.downloads import Downloads
 from veil.gitops.fetch.refs import ResolvedRef
@@ -32,6 +35,7 @@ pytestmark = needs_programs
 
 LOOPBACK = Hosts(("127.0.0.1",))
 OWN = {"kind": "GitRepository", "name": "flux-system"}
+LOGIN = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 TEMPLATE = config("{{ .Release.Name }}", version="{{ .Chart.Version }}", word="{{ .Values.word }}")
 
 
@@ -67,6 +71,11 @@ class ChartRequest(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         self.server.asked.append(self.path)
+        if self.headers.get("Authorization") != self.server.authorization:
+            self.send_response_only(401)
+            self.send_header("WWW-Authenticate", 'Basic realm="charts"')
+            self.end_headers()
+            return
         content = self.server.files.get(self.path.partition("?")[0], b"")
         self.send_response_only(302 if isinstance(content, str) else 200 if content else 404)
         if isinstance(content, str):
@@ -82,6 +91,8 @@ class ChartServer(HTTPServer):
         super().__init__(("127.0.0.1", 0), ChartRequest)
         self.address, versions, entries = f"127.0.0.1:{self.server_port}", ["1.9.0", "1.10.0", "1.11.0-rc.1", "2.0.0"], []
         self.asked: list[str] = []
+        self.authorization: str | None = None
+        """It refuses any other, also where it wants none."""
         self.files: dict[str, bytes | str] = {"/v2/db/tags/list": json.dumps({"tags": versions}).encode()}
         for version in versions:
             archive = packed(
@@ -99,12 +110,24 @@ class ChartServer(HTTPServer):
         self.files["/index.yaml"] = json.dumps({"entries": {"db": entries}}).encode()
 
 
+@contextmanager
+def serving(certificates: Path | None = None) -> Iterator[ChartServer]:
+    with ChartServer() as server:
+        if certificates:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificates / "server.pem", certificates / "server.key")
+            server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+        try:
+            yield server
+        finally:
+            server.shutdown()
+
+
 @pytest.fixture
 def charts() -> Iterator[ChartServer]:
-    with ChartServer() as server:
-        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+    with serving() as server:
         yield server
-        server.shutdown()
 
 
 def release(url: str, **spec: Any) -> dict[str, str]:
@@ -130,6 +153,67 @@ def test_a_redirect_is_under_the_address_rules_and_an_archive_has_its_digest(cha
         specs(release(f"http://localhost:{charts.server_port}"), Hosts(("localhost",)))
     with pytest.raises(RenderFailed, match="digest"):
         specs(release(f"http://{charts.address}"))
+
+
+def test_the_login_of_a_chart_repository_goes_to_no_other_server(certificate_folder: Path) -> None:
+    with serving(certificate_folder) as private, serving(certificate_folder) as storage:
+        private.authorization, storage.files = f"Basic {LOGIN}", dict(private.files)
+        private.files["/1.10.0.tgz"] = f"https://localhost:{storage.server_port}/1.10.0.tgz"
+        files = {
+            "live/a.yaml": flux("HelmRelease", "db", chartRef={"kind": "HelmChart", "name": "db"}),
+            "live/b.yaml": flux("HelmChart", "db", chart="db", version="1.x", sourceRef={"kind": "HelmRepository", "name": "a"}),
+            "live/c.yaml": flux(
+                "HelmRepository", "a", url=f"https://localhost:{private.server_port}", secretRef={"name": "login"}
+            ),
+            "live/d.yaml": secret("login", username=USER, password=PASSWORD, caFile=(certificate_folder / "ca.pem").read_text()),
+        }
+        assert specs(files, Hosts(("localhost",)))["db"]["data"]["version"] == "1.10.0"
+
+
+def test_an_oci_repository_with_a_login_gives_charts_and_folders(charts: ChartServer) -> None:
+    charts.authorization, archive = f"Basic {LOGIN}", packed({"./app/a.yaml": config("far")})
+    layer = {"mediaType": "application/gzip", "digest": f"sha256:{hashlib.sha256(archive).hexdigest()}", "size": len(archive)}
+    charts.files["/v2/app/manifests/latest"] = json.dumps({"layers": [layer]}).encode()
+    charts.files[f"/v2/app/blobs/{layer['digest']}"] = archive
+    files = {
+        "live/a.yaml": flux("HelmRelease", "db", chartRef={"kind": "OCIRepository", "name": "db"}),
+        "live/b.yaml": flux(
+            "OCIRepository", "db", url=f"oci://{charts.address}/db", ref={"semver": "1.x"}, secretRef={"name": "docker"}
+        ),
+        "live/c.yaml": secret("docker", **{".dockerconfigjson": json.dumps({"auths": {charts.address: {"auth": LOGIN}}})}),
+        "live/d.yaml": flux("Kustomization", "app", path="./app", sourceRef={"kind": "OCIRepository", "name": "app"}),
+        "live/e.yaml": flux("OCIRepository", "app", url=f"oci://{charts.address}/app", secretRef={"name": "basic"}),
+    }
+    with pytest.raises(RenderFailed, match=r"live/d.yaml.*requires a login"):
+        specs(files | {"live/f.yaml": secret("basic", username=USER, password="mistyped")})
+    assert specs(files | {"live/f.yaml": secret("basic", username=USER, password=PASSWORD)}).keys() >= {"db", "far"}
+
+
+@pytest.mark.parametrize("path", ["db", "live"])
+def test_a_chart_that_asks_whether_it_is_upgraded_gets_a_warning(path: str, tmp_path: Path) -> None:
+    files = chart("db", "{{ if .Release.IsUpgrade }}\n" + config("migration") + "{{ end }}") | {
+        "db/templates/NOTES.txt": "{{ .Release.IsUpgrade }}",
+        "live/a.yaml": flux("HelmRelease", "db", chart={"spec": {"chart": "db", "sourceRef": OWN}}),
+    }
+    [warning] = render(MemoryCommit(files), BuildScope(path), Downloads(Hosts(), tmp_path), RenderPrograms(PATH)).warnings
+    assert "templates/all.yaml: .Release.IsUpgrade is always false" in str(warning)
+
+
+def test_ciphertext_in_the_values_of_a_kustomizations_chart_is_refused() -> None:
+    files = chart("live/charts/db", config("db", url="db://shop:{{ .Values.data }}@db"), name="db") | {
+        "live/kustomization.yaml": "helmCharts: [{name: db, valuesFile: secret.yaml}]",
+        "live/secret.yaml": encrypted(f"data: {SECRET}"),
+    }
+    with pytest.raises(ManifestInvalid, match=r"secret.yaml is encrypted with SOPS"):
+        specs(files, key="")
+
+
+def test_the_doctor_names_a_program_that_is_missing_or_does_not_start(tmp_path: Path) -> None:
+    assert render_finding(RenderPrograms(PATH)).said == "kustomize, helm, sops: installed, and start confined"
+    assert "kubernetes-helm=" in render_finding(RenderPrograms("")).said
+    (tmp_path / "helm").write_text("#!/bin/sh\n")  # as a version manager's wrapper
+    (tmp_path / "helm").chmod(0o755)
+    assert "no script" in render_finding(RenderPrograms(str(tmp_path))).todo
 
 
 def test_a_release_has_values_of_a_secret_and_a_post_renderer(charts: ChartServer) -> None:

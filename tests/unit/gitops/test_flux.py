@@ -1,5 +1,6 @@
 """Flux's files are followed, warned of or refused, on a node that has none of the programs."""
 
+from base64 import b64encode
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from veil.gitops.flux.substitution import Substitution
 from veil.gitops.render.helm import KUBERNETES_VERSION
 from veil.gitops.render.programs import PACKAGES, RenderPrograms
 from veil.gitops.render.remote_bases import remote_base
+from veil.gitops.render.secrecy import forms_of
 from veil.gitops.retention import why_kept
 from veil.manifest.fates.verdicts import rulings
 
@@ -54,13 +56,14 @@ def test_kustomizations_bring_each_others_variables_and_become_units() -> None:
     assert [warning.file for warning in folder.warnings] == ["live/b.yaml", "app/a.yaml"]
 
 
-def test_a_template_with_a_secret_in_it_is_confidential() -> None:
+@pytest.mark.parametrize("secret", [b"hunter2", b"-----BEGIN KEY-----\nMIIEvQIBADAN\n-----END KEY-----\n"])
+def test_a_template_with_a_secret_in_it_is_confidential(secret: bytes) -> None:
     files = {
         "live/a.yaml": kustomization("app", postBuild={"substituteFrom": [{"kind": "Secret", "name": "words"}]}),
         "app/a.yaml": workload("a").replace("999", "${WORD}"),
         "app/b.yaml": workload("b"),
     }
-    folder = rendered(MemoryCommit(files), "live", stored={"Secret/words": {"data": {"WORD": "aHVudGVyMg=="}}})
+    folder = rendered(MemoryCommit(files), "live", stored={"Secret/words": {"data": {"WORD": b64encode(secret).decode()}}})
     assert [given.obj["spec"].get("confidential") for given in folder.objects] == [True, None]
 
 
@@ -113,3 +116,7 @@ def test_a_source_that_other_folders_describe_in_two_ways_is_refused() -> None:
     files = {f"{name}/a.yaml": flux("GitRepository", "far", url=f"file:///{name}") for name in "ab"}
     with pytest.raises(ManifestInvalid, match=r"differs in a/a.yaml and b/a.yaml"):
         rendered(MemoryCommit(files | {"live/a.yaml": kustomization("app", sourceRef=OWN | {"name": "far"})}), "live")
+
+
+def test_a_secret_is_also_known_as_a_url_and_json_spell_it() -> None:
+    assert {"p%40ss%22w+rd", 'p@ss\\"w rd'} <= forms_of('p@ss"w rd')

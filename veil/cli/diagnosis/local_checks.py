@@ -23,6 +23,7 @@ from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import ENV_FILE, NodeSettings, env_lines, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
+from veil.gitops.render.programs import PACKAGES, RenderPrograms
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
@@ -56,6 +57,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     yield from runtime_findings(settings)
     yield from route_checks.findings(settings)
     yield _evaluator()
+    yield render_finding(RenderPrograms())
 
 
 def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
@@ -216,3 +218,17 @@ def _evaluator() -> CheckResult:
     if not missing:
         return CheckResult("evaluator", Level.OK, "installed")
     return CheckResult("evaluator", Level.OK, f"not installed: only members of a key committee need it (`{installed.INSTALL}`)")
+
+
+def render_finding(programs: RenderPrograms) -> CheckResult:
+    """Starts kustomize, helm and sops as a sync does. A GitSource that needs a missing one says so in its status."""
+    for name in filter(programs.has, PACKAGES):
+        try:
+            programs.run([name, "--help"], {})
+        except VeilError as error:
+            return CheckResult("gitops", Level.WARN, error.message, error.hint)
+    if missing := [name for name in PACKAGES if not programs.has(name)]:
+        packages = " ".join(PACKAGES[name] for name in missing)
+        text = f"{', '.join(missing)}: not installed, and only needed for GitSources (conda-forge: {packages})"
+        return CheckResult("gitops", Level.OK, text)
+    return CheckResult("gitops", Level.OK, f"{', '.join(PACKAGES)}: installed, and start confined")

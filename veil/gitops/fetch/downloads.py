@@ -54,7 +54,7 @@ class Downloads(ExitStack):
         self.were_asked = False
 
     def chart(self, repository: str, name: str, versions: str, login: SourceLogin) -> bytes:
-        from veil.gitops.fetch.web_files import oci_layer, same_server, verified
+        from veil.gitops.fetch.web_files import oci_layer, verified
 
         base = repository.rstrip("/") + "/"
         if base.startswith("oci://"):
@@ -67,7 +67,7 @@ class Downloads(ExitStack):
             url = urljoin(base, entry["urls"])
             if url.startswith("oci://"):
                 return asyncio.run(oci_layer(url, {}, _CHART_LAYER, {}, self._hosts))
-            return verified(self._file(url, login if same_server(base, url) else {}), entry.get("digest", ""))
+            return verified(self._file(url, login, login_for=base), entry.get("digest", ""))
 
     def artifact(self, url: str, ref: Mapping[str, str], media_type: str, login: SourceLogin) -> bytes:
         from veil.gitops.fetch.web_files import oci_layer
@@ -118,10 +118,10 @@ class Downloads(ExitStack):
             raise InvalidInput(f"{name} is not a commit", hint="correct the ref")
         return CommitTree(repository.object_store, commit.tree)
 
-    def _file(self, url: str, login: SourceLogin) -> bytes:
+    def _file(self, url: str, login: SourceLogin, *, login_for: str = "") -> bytes:
         from veil.gitops.fetch.web_files import web_file
 
-        return asyncio.run(web_file(url, self._trusting(url, login), self._hosts))
+        return asyncio.run(web_file(url, self._trusting(url, login), self._hosts, login_for=login_for or url))
 
     def _trusting(self, url: str, login: SourceLogin) -> SourceLogin:
         """The GitSource's authority counts for all of its server."""

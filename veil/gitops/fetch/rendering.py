@@ -120,6 +120,7 @@ def _followed(path: str, own: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[
             release = ChartRelease(chart=chart_in(files, folder, renderer.servers), name=inputs.name, namespace=inputs.namespace)
             objects = rendered_twice(lambda: release.rendered(renderer.programs, join(folder, "")), release.chart.values())
             root = SyncUnit(revision=release.revision(salt))
+            inputs.warnings += release.warnings(join(folder, ""))
         return objects, root
     paths = own.manifests_below(folder, as_flux=BOOTSTRAP in files.folder(folder))
     if not paths and any(name.endswith(".jsonnet") for name in files.folder(folder)):

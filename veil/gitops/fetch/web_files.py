@@ -1,6 +1,7 @@
 """Fetches one file from a web server or an OCI registry. Each connection, also after a redirect, is under the address rules."""
 
 import re
+import ssl
 from collections.abc import Mapping
 from typing import Annotated
 from urllib.parse import urljoin
@@ -34,23 +35,33 @@ class _Artifact(msgspec.Struct):
     layers: list[_Layer]
 
 
-def same_server(url: str, other: str) -> bool:
+def _same_server(url: str, other: str) -> bool:
     """True if a login for one address may go to the other."""
     first, second = URL(url), URL(other)
     return (first.scheme, first.host, first.port) == (second.scheme, second.host, second.port)
 
 
-async def web_file(url: str, login: SourceLogin, hosts: Hosts) -> bytes:
-    """Returns a file. The login goes only to the first server, and only over https. Raises VeilError."""
+def _trust(ca: str, *, is_own: bool) -> ssl.SSLContext:
+    """A repository may keep its archives on another server, which has the same authority or a public one."""
+    if is_own or not ca:
+        return https.trust(ca)
+    context = ssl.create_default_context()
+    context.load_verify_locations(cadata=ca)
+    return context
+
+
+async def web_file(url: str, login: SourceLogin, hosts: Hosts, *, login_for: str) -> bytes:
+    """Returns a file. The login goes only to the server of ``login_for``, and only over https. Raises VeilError."""
     address, schemes = str(URL(url)), ("https",) if "password" in login else ("https", "http")
     async with Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S) as requests:
         for _ in range(MAX_REDIRECTS + 1):
             if URL(address).scheme not in schemes or URL(address).user:
                 raise InvalidInput("the address, and each redirect, must begin with https:// and have no login in it")
-            own, headers = login if same_server(url, address) else {}, {}
-            if "password" in own:
-                headers["Authorization"] = https.authorization(own.get("username", ""), own["password"].encode())
-            async with requests.request("GET", address, headers=headers, trust=https.trust(own.get("ca.crt", ""))) as answer:
+            is_own, headers = _same_server(login_for, address), {}
+            if is_own and "password" in login:
+                headers["Authorization"] = https.authorization(login.get("username", ""), login["password"].encode())
+            trust = _trust(login.get("ca.crt", ""), is_own=is_own)
+            async with requests.request("GET", address, headers=headers, trust=trust) as answer:
                 if answer.status == 200:
                     return await answer.read(max_bytes=FILE_MAX_BYTES)
                 if answer.status not in (301, 302, 303, 307, 308):

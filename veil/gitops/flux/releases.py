@@ -45,10 +45,12 @@ def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs,
     for action, fields in actions.items():
         for name in sorted(fields.keys() - _HONOURED):
             inputs.warnings.append(obj.error(("spec", action, name), "has no effect: a failed step waits for the next commit"))
+    file = f"{obj.file}, chart's "
+    inputs.warnings += release.warnings(file)
     disabled = tuple(f"-{action}" for action, fields in actions.items() if fields.get("disableHooks"))
 
     def render() -> list[BuiltObject]:
-        objects = release.rendered(programs, f"{obj.file}, chart's ")
+        objects = release.rendered(programs, file)
         for renderer in spec.post_renderers:
             objects = post_rendered(
                 objects, {str(name): items for name, items in renderer.get("kustomize", {}).items()}, programs

@@ -27,15 +27,19 @@ from veil.gitops.render.programs import WORK, RenderPrograms
 from veil.gitops.render.remote_bases import is_remote, remote_base
 from veil.gitops.render.secrecy import texts_in
 from veil.kube_rules.selectors import dig
+from veil.manifest.fates.sops import ciphertexts
+from veil.manifest.fates.verdicts import UNOPENED
 from veil.manifest.parse import SUFFIXES, documents
 from veil.manifest.values.located import Located
 from veil.types import Obj
 
 _PLUGINS = ("transformers", "generators", "validators")
 _INCLUDES = ("resources", "bases", "components", *_PLUGINS)
+_VALUES_FILES = ("valuesFile", "additionalValuesFiles")
 _NAMING_FILES = (
     *("path", "paths", "files", "env", "envs", "patchesStrategicMerge", "configurations", "crds"),
-    *("valuesFile", "additionalValuesFiles", "targetFilePath"),
+    *_VALUES_FILES,
+    "targetFilePath",
 )
 _ORIGIN = "config.kubernetes.io/origin"
 _OWN_KIND = re.compile(rb"apiVersion\W+veil\.dev/")
@@ -150,7 +154,9 @@ class KustomizeInput:
             with suppress(NotFound):
                 real, kind = folder.files.find(path)
                 if kind is EntryKind.FILE:
-                    self._files[join(folder.mount, path)] = folder.files.text(real) if decrypts else folder.files.raw(real)
+                    self._files[join(folder.mount, path)] = text = folder.files.text(real) if decrypts else folder.files.raw(real)
+                    if field in _VALUES_FILES and any(ciphertexts(text.decode(errors="replace"))):
+                        raise InvalidInput(f"{path} {UNOPENED}")
 
     def _add_chart(self, folder: _Folder, entry: Obj, home: str) -> None:
         """Puts a chart where kustomize would have pulled it to."""

@@ -40,7 +40,7 @@ class RenderPrograms:
     deadline_s: float = 30.0
     memory_bytes: int = 512 << 20
     may_do_better: bool = False
-    """True once a program was missing or too slow, which says nothing about the commit."""
+    """True once a program was missing, did not start or was too slow, which says nothing about the commit."""
 
     def has(self, name: str) -> bool:
         return shutil.which(name, path=self.search_path) is not None
@@ -109,7 +109,9 @@ class RenderPrograms:
 
     def _failure(self, name: str, code: int, words: str) -> InvalidInput:
         if code == jail.EXIT_UNCONFINED:
-            return InvalidInput(f"{name} cannot be confined here: {words.strip()}", hint="it needs root, or user namespaces")
+            self.may_do_better = True
+            hint = f"Veil needs root or user namespaces, and {name} itself in the PATH, no script or snap that starts it"
+            return InvalidInput(f"{name} cannot be confined here: {words.strip()}", hint=hint)
         if "out of memory" in words or "cannot allocate memory" in words:
             return LimitExceeded(f"{name} needs more than {self.memory_bytes >> 20} MB of memory: give it less to do")
         text = " ".join((words.partition("Error: ")[2] or words).partition("Use --debug")[0].split())
@@ -121,4 +123,7 @@ class RenderPrograms:
 
 def how_to_install(name: str) -> str:
     """Returns the hint for a missing program."""
-    return f"put {name} into the PATH of each home node, or yours for `veil apply -k`; conda-forge has it as {PACKAGES[name]}"
+    return (
+        f"put {name} into the PATH of each home node and run `veil gitops reconcile`, or into yours for `veil apply -k`; "
+        f"conda-forge has it as {PACKAGES[name]} (docs/how-to/deploy-from-git.md)"
+    )

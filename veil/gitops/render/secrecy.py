@@ -5,10 +5,12 @@ characters with a secret. That guards against accidents: the author of a commit 
 """
 
 import base64
+import json
 import re
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from copy import deepcopy
+from urllib.parse import quote_plus
 
 import yaml
 
@@ -49,8 +51,12 @@ def forms_of(secret: str) -> set[str]:
     with suppress(ValueError):
         texts.add(base64.b64decode("".join(secret.split()), validate=True).decode())
     forms = {form for text in texts for form in scalars_of(text) | (set() if "\n" in text.strip() else {text})}
-    forms |= {base64.b64encode(text.encode()).decode() for text in forms | texts}
-    return {form for form in forms if len(form) >= SECRET_MIN_CHARS}
+    lines = {line.strip() for text in forms | texts for line in text.splitlines() if len(line.strip()) >= RUN_CHARS}
+    values = "\0".join(forms)
+    spellings = {line for line in lines if line in values}  # YAML folds the lines of a key, and a substitution joins them
+    spellings |= {spelling for form in forms for spelling in (quote_plus(form), json.dumps(form)[1:-1])}
+    spellings |= {base64.b64encode(text.encode()).decode() for text in forms | texts}
+    return {form for form in forms | spellings if len(form) >= SECRET_MIN_CHARS}
 
 
 def without_secrets(message: str, secrets: Collection[str]) -> str:

@@ -453,6 +453,7 @@ async def test_doctor_of_a_node_that_does_not_answer_still_looks_at_its_director
         "runtime": "fail",
         "routes": "ok",
         "evaluator": "ok",
+        "gitops": "ok",
         "api": "fail",
     }
 
