@@ -111,7 +111,7 @@ class Cluster:
             resource_of(obj["kind"]), obj, manager=SYNC, force=True, dry_run=dry_run, written_as=written_as
         )
 
-    async def replace(self, obj: Obj) -> Obj:
+    async def update(self, obj: Obj) -> Obj:
         """Writes back an object that was read."""
         return await self._api.update(resource_of(obj["kind"]), obj)
 

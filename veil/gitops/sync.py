@@ -268,7 +268,7 @@ class Syncer(Generic[R]):
 
         async def write(identity: Identity) -> Obj:
             if identity in annotated:
-                return await self._cluster.replace(annotated[identity])
+                return await self._cluster.update(annotated[identity])
             return await self._trials[facts.uid].write(identity, facts.wanted[identity])
 
         for kinds in APPLIED_TOGETHER:
