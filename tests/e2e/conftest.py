@@ -54,6 +54,8 @@ def cluster() -> Iterator[Cluster]:
     """A cluster that all tests share; taken down at the end, whatever happened."""
     kept = os.environ.get("VEIL_TEST_CLUSTER_DIR")
     with nullcontext(Cluster(Path(kept), chosen_runtime())) if kept else new_cluster("--capture", *UP_OPTIONS) as running:
+        if kept:  # the end of a run also ends the processes that its tests have restarted
+            running.dev("start")
         running.namespace = NAMESPACE
         yield running
 

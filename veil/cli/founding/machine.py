@@ -221,7 +221,8 @@ class NewMachine:
     async def make_kubeconfig(self) -> None:
         """Makes the organisation's namespace if that is missing, and a kubeconfig for it."""
         name, cluster = self.answers.organisation, self.answers.charter.cluster
-        with self.steps.step(f"namespace {name}, and a kubeconfig for it"):
+
+        async def attempt() -> str:
             is_own = self.kind is not JoinKind.ORGANISATION or await self._complete_namespace()
             config = kubeconfig.load(self.directory / "api" / "kubeconfig")
             config = replace(config, namespace=name) if is_own else config
@@ -229,6 +230,10 @@ class NewMachine:
             if not is_own:
                 hint = "make one with another name. Run the command again to go on without it"
                 raise Conflict(f"the namespace {name} does not belong to your organisation", hint=hint)
+            return ""
+
+        # Another member has to take a copy of the namespace, and a node that has just started may not have met one.
+        await self.until(f"namespace {name}, and a kubeconfig for it", attempt, self._services.log_hint("node"))
 
     async def _complete_namespace(self) -> bool:
         """True if the namespace is the organisation's. The registry is asked, because a restored node shows it only later."""
