@@ -27,7 +27,7 @@ ROUNDS_MAX = 20
 PLACES = (b"TMPDIR", b"HOME")
 """Variables of a process that say where its files are. The working directory is none: you may look at a run's files."""
 
-RECORDS = re.compile(r"main|process|shim|.+\.pid")
+RECORDS = re.compile(r"main|process|shim|.+\.(pid|process)")
 """Files by which detached processes are known again."""
 
 PLUGINS = Path("/usr/lib/cni")

@@ -5,8 +5,10 @@ from functools import partial
 
 from veil.access.log import AccessLog
 from veil.homes.acting import ActingHome
+from veil.mesh.addresses import parse_place
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.listening import Addressing
+from veil.mesh.loopback import is_dev_machine
 from veil.node.chain_follower import ChainFollower
 from veil.node.events.chain import ChainEvents
 from veil.node.instances.reports import InstanceReports
@@ -46,7 +48,8 @@ class ClusterState:
 def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
     settings, directory, chain = base.settings, base.settings.directory, base.chain
-    is_local = is_dev_chain(chain.cluster, chain.registry)
+    announced = [parse_place(address).host for address in base.announce]
+    is_local = is_dev_chain(chain.cluster, chain.registry) or any(map(is_dev_machine, announced))
     access_log = AccessLog(directory / "access.log", base.clock)
     projection = Projection(directory / "store.db", chain.cluster)
     store = ObjectStore(directory / "store.db", reserve_rv=partial(base.journal.counters.reserve, "resource-version"))
