@@ -17,12 +17,13 @@ from tests.e2e.cluster.names import IS_FOUNDED, NAMESPACE, UP_OPTIONS
 from tests.e2e.cluster.own_node import set_own_node
 from tests.e2e.cluster.permissions import permit
 
+TURNS = {"first": -1, "permitted": 1, "lasting": 2}
 FAILED = pytest.StashKey[bool]()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Permissions stay, so the tests that need none come first. Together they have to stay within the hourly limit."""
-    items.sort(key=lambda item: [item.get_closest_marker(mark) is not None for mark in ("lasting", "permitted")])
+    items.sort(key=lambda item: sum(turn for mark, turn in TURNS.items() if item.get_closest_marker(mark)))
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

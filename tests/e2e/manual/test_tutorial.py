@@ -12,7 +12,7 @@ from tests.e2e.cluster.names import SECOND
 from tests.organisations.reader import Reader
 from tests.waiting import eventually, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node, pytest.mark.first]
 
 
 @pytest.fixture
