@@ -20,10 +20,11 @@ from veil.api.server import ApiServer
 from veil.api.validation import as_stored
 from veil.api.verbs import STRATEGIC
 from veil.client.api import ApiClient
-from veil.client.kinds import DEPLOYMENTS, WORKLOADS, Resource
-from veil.gitops.commit_reader import with_defaults
+from veil.client.kinds import DEPLOYMENTS, Resource
+from veil.gitops.cluster import Cluster
 from veil.gitops.owner import OWNER, mark
 from veil.gitops.plan import DescribedObject, Facts, plan
+from veil.gitops.trials import Trials
 from veil.manifest.kubernetes.deployments import workload_of
 from veil.manifest.validation.validate import validate_object
 from veil.manifest.values.container_resources import RESERVED_ONLY
@@ -37,6 +38,7 @@ from veil.wire.policy import NEW_CLUSTER, write_policy
 
 RICH: list[Obj] = yaml.load(Path(__file__).with_name("rich_manifests.yaml").read_text(), yaml.CSafeLoader)
 
+HELLO = ("Workload", "default", "hello")
 BURSTING: Obj = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "200m", "memory": "64Mi"}}
 
 _OMITTED = re.compile(r"\.(value|readOnly|initialDelaySeconds|paused|requests|nodeSelector|tolerations|env)$")
@@ -105,6 +107,7 @@ def a_deployment(resources: Obj, image: str = "busybox:1", *, first: Obj | None 
     metadata = {
         "name": "hello",
         "namespace": "default",
+        "labels": {OWNER: mark("me", HELLO)},
         "annotations": {f"veil.dev/{name}": note for name, note in notes.items()},
     }
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}
@@ -130,16 +133,12 @@ async def stored_by_0_7(home: HomeNode, deployment: Obj) -> Obj:
     return await home.read(deployment)
 
 
-async def git_drift(home: HomeNode, described: DescribedObject) -> bool:
-    live, identity = home.world.first.store.get("Workload", "default", "hello"), ("Workload", "default", "hello")
-    live = {**live, "metadata": {**live["metadata"], "labels": {OWNER: mark("me", identity)}}}
-    inventory = {identity: live["metadata"]["uid"]}
-    return bool(plan(Facts(uid="me", wanted={identity: described}, live={identity: live}, inventory=inventory)).drifted)
-
-
-async def in_git(home: HomeNode, deployment: Obj) -> DescribedObject:
-    obj = validate_object(workload_of(deployment))
-    return with_defaults(obj, await home.client.update(WORKLOADS, obj, dry_run=True), "Deployment")
+async def git_drift(home: HomeNode, deployment: Obj) -> bool:
+    """True if a source that has applied ``deployment`` finds the stored object changed."""
+    api, obj = Cluster(home.client), validate_object(workload_of(deployment))
+    live = await api.read(["default"])
+    wanted = await Trials(api, "me", str).tried({HELLO: DescribedObject(obj, obj, written_as="Deployment")}, live, is_new=True)
+    return bool(plan(Facts(uid="me", wanted=wanted, live=live, inventory={HELLO: live[HELLO]["metadata"]["uid"]})).drifted)
 
 
 def test_every_kind_that_users_write_has_a_rich_manifest() -> None:
@@ -194,16 +193,16 @@ async def test_another_spelling_replaces_no_replica_and_another_request_does(hom
     assert resources_of(first) == [{"requests": {"cpu": "0.5"}, "limits": {"cpu": "1"}}]
     canonical = a_deployment({"requests": {"cpu": "500m"}, "limits": {"cpu": "1"}})
     assert template_generation(await home.apply(canonical)) == 1
-    assert not await git_drift(home, described := await in_git(home, canonical))
+    assert not await git_drift(home, canonical)
     assert template_generation(await home.apply(a_deployment({"requests": {"cpu": "400m"}, "limits": {"cpu": "1"}}))) == 2
-    assert await git_drift(home, described)
+    assert await git_drift(home, canonical)
 
 
 async def test_what_0_7_stored_reads_as_before_and_its_manifest_replaces_no_replica(home: HomeNode) -> None:
     manifest = a_deployment(BURSTING, first={"limits": {"cpu": "50m"}})
     before = [{"requests": BURSTING["limits"]}, {"limits": {"cpu": "50m"}}]
     assert resources_of(await stored_by_0_7(home, manifest)) == before
-    assert not await git_drift(home, await in_git(home, manifest))
+    assert not await git_drift(home, manifest)
     for again in (await home.apply(manifest), await home.client.update(DEPLOYMENTS, manifest)):
         assert (again["metadata"]["generation"], resources_of(again)) == (1, before)
     live = home.world.first.store.get("Workload", "default", "hello")
@@ -216,7 +215,6 @@ async def test_what_0_7_stored_reads_as_before_and_its_manifest_replaces_no_repl
 
 async def test_what_0_7_stored_gets_its_authors_words_with_the_next_template(home: HomeNode) -> None:
     await stored_by_0_7(home, manifest := a_deployment(BURSTING))
-    described = await in_git(home, manifest)
     restart = {"spec": {"template": {"metadata": {"annotations": {"veil.dev/restartedAt": "now"}}}}}
     await home.client.patch(DEPLOYMENTS, "hello", restart, "default")
     assert template_generation(await home.read(manifest)) == 2
@@ -225,4 +223,4 @@ async def test_what_0_7_stored_gets_its_authors_words_with_the_next_template(hom
     assert resources_of(newer) == [BURSTING]
     assert RESERVED_ONLY not in newer["metadata"]["annotations"]
     await home.apply(manifest)
-    assert not await git_drift(home, described)
+    assert not await git_drift(home, manifest)
