@@ -34,34 +34,34 @@ LISTS = {
 """The lists in each part of an object, with their keys in Kubernetes' types. A list without a key is replaced."""
 
 
-def some_keys(random: Random, key: str) -> list[Any]:
-    numbers = random.sample(range(1, 7), random.randint(1, 5))
+def some_keys(chance: Random, key: str) -> list[Any]:
+    numbers = chance.sample(range(1, 7), chance.randint(1, 5))
     return [number if key.lower().endswith("port") else f"n{number}" for number in numbers]
 
 
-def stored_part(random: Random, part: str) -> Obj:
-    fields: Obj = {random.choice("ab"): random.randrange(100)}
+def stored_part(chance: Random, part: str) -> Obj:
+    fields: Obj = {chance.choice("ab"): chance.randrange(100)}
     for field, key in LISTS.get(part, {}).items():
-        if random.random() < 0.8:
-            names = some_keys(random, key)
-            if field in ("env", "ports") and random.random() < 0.2:
+        if chance.chance() < 0.8:
+            names = some_keys(chance, key)
+            if field in ("env", "ports") and chance.chance() < 0.2:
                 names.append(names[0])  # as one port for TCP and for UDP
-            fields[field] = [{key or "name": name} | stored_part(random, field) for name in names]
+            fields[field] = [{key or "name": name} | stored_part(chance, field) for name in names]
     return fields
 
 
-def patch_part(random: Random, part: str) -> Obj:
-    fields: Obj = {random.choice("ab"): random.randrange(100)}
+def patch_part(chance: Random, part: str) -> Obj:
+    fields: Obj = {chance.choice("ab"): chance.randrange(100)}
     for field, key in LISTS.get(part, {}).items():
-        names = some_keys(random, key)
-        deleted = [name for name in names[1:] if key and random.random() < 0.3]
+        names = some_keys(chance, key)
+        deleted = [name for name in names[1:] if key and chance.chance() < 0.3]
         kept = [name for name in names if name not in deleted]
-        changed = [name for name in kept if random.random() < 0.7] or kept
-        form = random.choice(["merge", "order", "order", "repeat", "replace"]) if key else "merge"
+        changed = [name for name in kept if chance.chance() < 0.7] or kept
+        form = chance.choice(["merge", "order", "order", "repeat", "replace"]) if key else "merge"
         if form == "repeat" and field not in LISTS:
             changed = [*changed, changed[0]]
         item_part = stored_part if form == "replace" else patch_part
-        fields[field] = [{key or "name": name} | item_part(random, field) for name in changed]
+        fields[field] = [{key or "name": name} | item_part(chance, field) for name in changed]
         fields[field] += [{key: name, "$patch": "delete"} for name in deleted]
         if form == "replace":
             fields[field].append({"$patch": "replace"})
@@ -70,18 +70,18 @@ def patch_part(random: Random, part: str) -> Obj:
     return fields
 
 
-def stored_object(random: Random, kind: str) -> Obj:
-    metadata = stored_part(random, "metadata") | {"name": "a", "finalizers": some_keys(random, ""), "labels": {"n1": "old"}}
-    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": stored_part(random, kind)}
+def stored_object(chance: Random, kind: str) -> Obj:
+    metadata = stored_part(chance, "metadata") | {"name": "a", "finalizers": some_keys(chance, ""), "labels": {"n1": "old"}}
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": stored_part(chance, kind)}
 
 
-def generated_patch(random: Random, kind: str) -> Obj:
-    names = some_keys(random, "")
-    metadata = patch_part(random, "metadata") | {"finalizers": names, "labels": {"n1": None, names[0]: "new"}}
-    if len(names) > 2 and random.random() < 0.5:
+def generated_patch(chance: Random, kind: str) -> Obj:
+    names = some_keys(chance, "")
+    metadata = patch_part(chance, "metadata") | {"finalizers": names, "labels": {"n1": None, names[0]: "new"}}
+    if len(names) > 2 and chance.chance() < 0.5:
         metadata["$deleteFromPrimitiveList/finalizers"] = names[:1]
         metadata |= {"$setElementOrder/finalizers": names[1:], "finalizers": names[2:]}
-    return {"metadata": metadata, "spec": patch_part(random, kind)}
+    return {"metadata": metadata, "spec": patch_part(chance, kind)}
 
 
 def without_directives(value: Any) -> Any:
@@ -93,8 +93,8 @@ def without_directives(value: Any) -> Any:
 
 @pytest.mark.parametrize("number", range(PATCHES))
 def test_a_patch_gives_what_kubectl_gives(number: int) -> None:
-    random, kind = Random(f"{SEED}/{number}"), "Pod" if number % 4 else "Service"
-    objects, patch = [stored_object(random, kind) for _ in range(OBJECTS)], generated_patch(random, kind)
+    chance, kind = Random(f"{SEED}/{number}"), "Pod" if number % 4 else "Service"
+    objects, patch = [stored_object(chance, kind) for _ in range(OBJECTS)], generated_patch(chance, kind)
     command = ["kubectl", "patch", "--local", "-f", "-", "-p", json.dumps(patch), "-o", r'jsonpath={@}{"\n"}']
     kubectl = subprocess.run(command, input="\n".join(map(json.dumps, objects)), capture_output=True, text=True, check=False)
     assert kubectl.returncode == 0, kubectl.stderr
