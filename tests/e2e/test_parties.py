@@ -114,7 +114,7 @@ def play_member(cluster: Cluster) -> None:
 def play_candidate(cluster: Cluster) -> None:
     """Is handed the boxes of its mark, and finds no figure in what it is given."""
     captures = given(cluster)
-    assert any(b"veil/mark-boxes.1" in capture for capture in captures.values())
+    assert any(b"veil/mark-boxes.1" in path.read_bytes() for path in captures), "of any round: none are sent to oneself"
     assert hits(captures) == set()
 
 
