@@ -105,26 +105,39 @@ QUICK = (
 
 _SLOW_CHAIN = (
     "test_contracts.py::test_forge_finds_nothing_in_a_short_run_of_what_is_committed",
-    "test_storms.py::test_any_moves_with_reorgs_between_them",
+    "test_calls.py::test_how_many_blocks_are_searched_at_once_is_learnt",
+    *("test_first_sync.py", "test_storms.py"),
 )
 _SLOW_E2E = (
     "tests/e2e/test_gitops.py::test_the_next_home_node_goes_on_where_one_was_killed",
     "tests/e2e/test_busy_machine.py",
-    "tests/e2e/test_restart.py::test_a_stopped_cluster_comes_back",
+    "tests/e2e/test_restart.py",
+    "tests/e2e/test_down.py",
+    "tests/e2e/test_faults.py::test_a_killed_coordinators_round_ends_with_one_binding",
+    "tests/e2e/test_faults.py::test_without_the_chain_containers_stay_and_the_user_is_told",
+    "tests/e2e/test_clients.py::test_a_busy_workload_grows_and_shrinks_when_idle",
+    "tests/e2e/test_drain.py::test_an_evicted_pod_with_one_try_fails_and_runs_nowhere_else",
+    "tests/e2e/placement/test_apart.py",
+    "tests/e2e/placement/test_takeovers.py::test_a_job_s_replicas_follow_each_other_in_one_place",
+    "tests/e2e/data/steps",
 )
-_SLOW_FHE = ("test_joint_epoch.py", "test_malformed.py", "test_reference_plan.py", "test_sizes.py", "test_top.py")
+_SLOW_FHE = (
+    *("test_joint_epoch.py", "test_key_randomness.py", "test_keyset.py", "test_malformed.py", "test_reference_plan.py"),
+    *("test_sealed_marks.py", "test_sizes.py", "test_top.py"),
+)
+_SLOW_GITOPS = ("test_hosts.py", "test_large.py", "test_https.py::test_a_list_of_refs_that_is_very_long_holds_up_nobody_else")
 
 # Parts with several workers mostly wait, for blocks or a back-off, or compute on one thread half of the time.
 REST = (
     *_SAMPLED,
-    _integration("runtime", _RUNSC, _APPARMOR),
+    _integration("runtime", _RUNSC, _APPARMOR, slow=("test_containerd_faults.py", "test_unpacked_size.py")),
     _integration("chain", workers=_several(3), slow=_SLOW_CHAIN),
     _integration("fhe", workers=_several(2, "loadfile"), slow=_SLOW_FHE),
     _integration("api", _CLIENTS),
-    _integration("agent", workers=_several(3), slow=("test_kill_orders.py",)),
+    _integration("agent", workers=_several(3), slow=("test_kill_orders.py", "test_soak.py")),
     _integration("cli", workers=_several(2), slow=("test_how_to_govern_together.py",)),
-    _integration("mesh", workers=_several(2)),
-    _integration("gitops", _KUSTOMIZE, _CLIENTS, _SOPS, workers=_several(3), slow=("test_large.py",)),
+    _integration("mesh", workers=_several(2), slow=("test_floods.py", "test_nat.py")),
+    _integration("gitops", _KUSTOMIZE, _CLIENTS, _SOPS, workers=_several(3), slow=_SLOW_GITOPS),
     _integration("signin", _CLIENTS, _OIDC),
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("services", workers=_several(3)),

@@ -7,7 +7,7 @@ import pytest
 
 from tests.seeds import SEED
 
-ONE_IN = 12
+ONE_IN = 36
 
 
 def is_sampled(test_id: str, long_marks: Iterable[pytest.Mark]) -> bool:
