@@ -39,7 +39,7 @@ test-rest: setup ## what CI adds to `make test`: a sample of the simulations, ea
 test-slow: setup ## what CI leaves out: the other simulations, storms, older releases, geth, Kubernetes (root, Go and micromamba)
 	@$(SUITE) slow
 
-test-all: setup ## test, test-rest and test-slow (about an hour and a half)
+test-all: setup ## test, test-rest and test-slow (hours)
 	@$(SUITE) quick rest slow
 
 lint: lint-sources ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations

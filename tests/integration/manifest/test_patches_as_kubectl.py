@@ -42,9 +42,9 @@ def some_keys(chance: Random, key: str) -> list[Any]:
 def stored_part(chance: Random, part: str) -> Obj:
     fields: Obj = {chance.choice("ab"): chance.randrange(100)}
     for field, key in LISTS.get(part, {}).items():
-        if chance.chance() < 0.8:
+        if chance.random() < 0.8:
             names = some_keys(chance, key)
-            if field in ("env", "ports") and chance.chance() < 0.2:
+            if field in ("env", "ports") and chance.random() < 0.2:
                 names.append(names[0])  # as one port for TCP and for UDP
             fields[field] = [{key or "name": name} | stored_part(chance, field) for name in names]
     return fields
@@ -54,9 +54,9 @@ def patch_part(chance: Random, part: str) -> Obj:
     fields: Obj = {chance.choice("ab"): chance.randrange(100)}
     for field, key in LISTS.get(part, {}).items():
         names = some_keys(chance, key)
-        deleted = [name for name in names[1:] if key and chance.chance() < 0.3]
+        deleted = [name for name in names[1:] if key and chance.random() < 0.3]
         kept = [name for name in names if name not in deleted]
-        changed = [name for name in kept if chance.chance() < 0.7] or kept
+        changed = [name for name in kept if chance.random() < 0.7] or kept
         form = chance.choice(["merge", "order", "order", "repeat", "replace"]) if key else "merge"
         if form == "repeat" and field not in LISTS:
             changed = [*changed, changed[0]]
@@ -78,7 +78,7 @@ def stored_object(chance: Random, kind: str) -> Obj:
 def generated_patch(chance: Random, kind: str) -> Obj:
     names = some_keys(chance, "")
     metadata = patch_part(chance, "metadata") | {"finalizers": names, "labels": {"n1": None, names[0]: "new"}}
-    if len(names) > 2 and chance.chance() < 0.5:
+    if len(names) > 2 and chance.random() < 0.5:
         metadata["$deleteFromPrimitiveList/finalizers"] = names[:1]
         metadata |= {"$setElementOrder/finalizers": names[1:], "finalizers": names[2:]}
     return {"metadata": metadata, "spec": patch_part(chance, kind)}
