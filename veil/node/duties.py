@@ -7,13 +7,13 @@ from functools import cached_property, partial
 from veil import memory
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
+from veil.lending.hours import is_within
 from veil.node.child_logs import LOGS_S, ChildLogs
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.epochs.gate import CONSENTS_S
-from veil.node.hours import is_within
 from veil.node.instances.claims import LocalNode, kept_data
 from veil.node.instances.replicas import (
     BoundTemplates,

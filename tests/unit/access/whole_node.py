@@ -26,7 +26,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
-from veil.node.access.account_sockets import Guests
+from veil.node.access.account_sockets import GuestAccounts
 from veil.node.parts import cluster_state, listeners
 from veil.node.parts.assembly import NodeParts, make_parts
 from veil.node.parts.foundation import make_foundation
@@ -125,7 +125,7 @@ class Whole:
         self.world.write(lambda writer: writer.put_node(gone))
 
     @property
-    def guests(self) -> Guests:
+    def guests(self) -> GuestAccounts:
         return self.node.listeners.console._guests
 
     # what there is

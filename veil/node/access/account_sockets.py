@@ -20,7 +20,7 @@ GUESTS_MAX = 256
 """How many guests have a socket at a time. For one more, the guest without a session that asked longest ago loses its own."""
 
 
-class Guests:
+class GuestAccounts:
     """Gives each guest its socket.
 
     ``operator`` operates this node, and needs none. ``visiting`` gives the accounts that have a session.

@@ -10,7 +10,7 @@ from veil.config import NodeSettings
 from veil.console.server import Console
 from veil.console.signing_texts import SigningTexts
 from veil.errors import ConfigInvalid
-from veil.node.access.account_sockets import Guests
+from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
 from veil.signin.sign_ins import SignIns
@@ -27,7 +27,7 @@ class ConsoleListener:
         self,
         settings: NodeSettings,
         endpoint: Endpoint,
-        guests: Guests,
+        guests: GuestAccounts,
         *,
         chain_id: Callable[[], int],
         words: Callable[[], Obj],

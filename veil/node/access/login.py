@@ -16,7 +16,7 @@ from veil.console.login import Visitor
 from veil.console.sessions import LASTS_S, Halves
 from veil.console.signing_texts import SigningTexts
 from veil.errors import Forbidden, InvalidInput, Refused, Unavailable
-from veil.node.access.account_sockets import Guests
+from veil.node.access.account_sockets import GuestAccounts
 from veil.signin.sign_ins import SignIns
 from veil.types import Address, Obj, Secret
 
@@ -28,7 +28,7 @@ class NodeLogin:
     """Implements :class:`veil.console.login.Login`. ``socket``: where the API answers the node's own people."""
 
     def __init__(
-        self, *, name: str, token: Secret, socket: Path, guests: Guests, texts: SigningTexts, sign_ins: SignIns | None
+        self, *, name: str, token: Secret, socket: Path, guests: GuestAccounts, texts: SigningTexts, sign_ins: SignIns | None
     ) -> None:
         self._sign_ins = sign_ins
         self._name = name

@@ -11,6 +11,7 @@ from veil.mesh.listening import Addressing
 from veil.mesh.loopback import is_dev_machine
 from veil.node.chain_follower import ChainFollower
 from veil.node.events.chain import ChainEvents
+from veil.node.guests import Guests
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import is_dev_chain
 from veil.node.parts.circles import Circles, Duty
@@ -38,6 +39,7 @@ class ClusterState:
     mesh: LibP2PMesh
     view: NodeView
     viewpoint: Viewpoint
+    guests: Guests
     acting: ActingHome
     reports: InstanceReports
     follower: ChainFollower
@@ -85,6 +87,7 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         mesh=mesh,
         view=view,
         viewpoint=viewpoint,
+        guests=Guests(lending=base.lending, projection=projection, access=view.access, owns=viewpoint.owns, clock=base.clock),
         acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.hear),

@@ -10,6 +10,7 @@ from veil.chain.transactions.keystore import open_signer
 from veil.chain.transactions.signer import Signer
 from veil.config import NodeSettings
 from veil.identity import Identity
+from veil.lending.stored import Lending
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
@@ -33,6 +34,7 @@ class Foundation:
     clock: Clock
     random: Random
     journal: Journal
+    lending: Lending
     classes: RuntimeClasses
     runtime: Runtime | KubernetesNamespace
     chain: RegistryChain
@@ -50,6 +52,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
     bootstrap = parse_bootstrap(settings.bootstrap)
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     account = account_config() if settings.runtime == "kubernetes" else None
+    lending = Lending(directory)
     journal = Journal(directory / "journal.db")
     classes = make_classes(settings)
     chain = RegistryChain(
@@ -71,6 +74,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         clock=SystemClock(),
         random=SystemRandom(),
         journal=journal,
+        lending=lending,
         classes=classes,
         runtime=make_runtime(settings, classes) if account is None else KubernetesNamespace(account),
         chain=chain,

@@ -6,7 +6,7 @@ from functools import partial
 
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
-from veil.node.access.account_sockets import Guests
+from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
 from veil.node.parts.capability import Capability, CoreParts
@@ -56,7 +56,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
     console = ConsoleListener(
         settings,
         base.endpoint,
-        Guests(api, state.store, state.projection, state.view.access, directory / "guests", chain.operator),
+        GuestAccounts(api, state.store, state.projection, state.view.access, directory / "guests", chain.operator),
         chain_id=lambda: chain.chain_id,
         words=words,
         sign_ins=sources.sign_ins,

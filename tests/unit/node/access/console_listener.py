@@ -13,7 +13,7 @@ from tests.doubles.clocks import HandClock
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.records import Right
 from veil.config import load_settings, write_settings
-from veil.node.access.account_sockets import Guests
+from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.access.listeners import Endpoint
 from veil.types import Address, SystemRandom
@@ -33,7 +33,7 @@ class Scene:
         self.endpoint = Endpoint(self.settings)
         self.endpoint.socket = node.socket
         self.world, self.node, self.clock = world, node, HandClock(time.time())
-        guests = Guests(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
+        guests = GuestAccounts(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
         self.listener = ConsoleListener(
             self.settings,
             self.endpoint,

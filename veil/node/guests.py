@@ -1,0 +1,55 @@
+"""Applies the node's terms of lending to a workload. No answer depends on the owner's load."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from veil.access.access import Access
+from veil.chain.records import organisation_role, role_address
+from veil.lending.hours import is_open
+from veil.lending.stored import Lending
+from veil.store.projection import Projection
+from veil.types import Clock, Figures, ObjectId, namespace_of
+
+UNKNOWN = "unknown"
+"""Stands for the organisation of a namespace that is gone, or whose owner has not accepted it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Guests:
+    """Says whose a workload is, and what the current terms allow it."""
+
+    lending: Lending
+    projection: Projection
+    access: Access
+    owns: Callable[[ObjectId], bool]
+    clock: Clock
+
+    def organisation(self, workload: ObjectId) -> str:
+        """Returns the id of the organisation that owns the workload's namespace, or an owning account that belongs to none.
+
+        A namespace that several organisations own counts for the oldest of them.
+        """
+        owners = set(map(self.projection.organisation_of, self.access.confirmed_owners(namespace_of(workload))))
+        for row in self.projection.organisations():
+            if row.id in owners or role_address(organisation_role(row.id)) in owners:
+                return row.id
+        return min(owners, default=UNKNOWN)
+
+    def name_of(self, organisation: str) -> str:
+        """Returns what people call the organisation with this id."""
+        return next((row.shown for row in self.projection.organisations() if row.id == organisation), organisation)
+
+    def admits(self, workload: ObjectId) -> bool:
+        """True if the workload may get a place here now, room permitting."""
+        if self.owns(workload):
+            return True
+        terms = self.lending.terms
+        return terms.lends_to(self.organisation(workload)) and is_open(terms.hours, self.clock.now_s())
+
+    def may_keep_data(self, workload: ObjectId) -> bool:
+        """True if the terms let the workload have claims here."""
+        return self.owns(workload) or self.lending.terms.keeps_data_of(self.organisation(workload))
+
+    def quota(self, organisation: str) -> Figures | None:
+        """Returns the most that the organisation may hold; a resource without a limit has ``UNLIMITED``."""
+        return self.lending.terms.quotas.get(organisation)
