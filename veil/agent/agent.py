@@ -21,6 +21,7 @@ from veil.agent.grace import Grace
 from veil.agent.logs.container_logs import Logs
 from veil.agent.logs.kept import KeptLogs
 from veil.agent.machine.consent import Consent
+from veil.agent.machine.disk_account import GuestDiskUse
 from veil.agent.machine.evictions import Evictions
 from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.image_gc import ImageGc
@@ -114,8 +115,10 @@ class Agent:
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
             "agent", self._look, lane=lambda key: key and key.namespace_id, random=random or SystemRandom()
         )
-        self._images = ImagePulls(runtime, clock, self._queue.add, setup.image_policy)
-        self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed)
+        self._images = ImagePulls(
+            runtime, clock, self._queue.add, setup.image_policy, has_share=lambda: self._volumes.guests.share() is not None
+        )
+        self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed, self._images.of_guests)
         self._containers = Containers(runtime, setup.node)
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
@@ -132,8 +135,15 @@ class Agent:
             wake=self._queue.add,
             datasets=setup.datasets,
         )
-        marks, free, wake = log_dir.with_name("evicted"), self._image_gc.collect, self._queue.add
-        self._evictions = Evictions(runtime, clock, self._logs.paths, marks, plans=self.warnings.plans, free=free, wake=wake)
+        self._evictions = Evictions(
+            runtime,
+            clock,
+            self._logs.paths,
+            self._volumes,
+            plans=self.warnings.plans,
+            images=self._image_gc,
+            wake=self._queue.add,
+        )
         parts = AgentParts(
             clock=clock,
             containers=self._containers,
@@ -160,6 +170,7 @@ class Agent:
 
     async def start(self) -> None:
         """Starts the agent's tasks. The runtime's driver has been started; it may be away."""
+        await self.sync_guest_disk()
         await asyncio.to_thread(self._logs.adopt)
         await asyncio.to_thread(self._evictions.adopt)
         try:
@@ -200,6 +211,11 @@ class Agent:
         for key in sorted(changed | self._assignments.ended):
             self._queue.add(key)
 
+    async def sync_guest_disk(self) -> None:
+        """Makes the guests' file system follow the share."""
+        if self._volumes.guests.needs_care:
+            await asyncio.to_thread(self._volumes.guests.sync)
+
     def review_datasets(self) -> None:
         """Looks at once at the Instances with datasets, because their rules have changed."""
         for key in [key for key, plan in self._plans.made().items() if plan.datasets]:
@@ -208,8 +224,12 @@ class Agent:
 
     @property
     def disk_within_requests_bytes(self) -> int:
-        """How much the Instances hold of the disk that was promised to them."""
+        """How much the Instances hold of the host's disk that was promised to them."""
         return self._evictions.within_requests_bytes
+
+    @property
+    def guest_disk_use(self) -> GuestDiskUse:
+        return self._evictions.account.use()
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
         """Returns what an Instance holds of the disk, with its data. Raises VeilError, OSError."""

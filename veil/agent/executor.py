@@ -35,7 +35,7 @@ from veil.agent.status import (
     VOLUME_UNAVAILABLE,
 )
 from veil.agent.troubles import Troubles
-from veil.agent.volumes.directories import Volumes
+from veil.agent.volumes.directories import VolumeKind, Volumes
 from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
 from veil.manifest.job_policies import forgives_nodes
 from veil.outbound.routes import ROUTES, own_address
@@ -122,7 +122,7 @@ class Executor:
                 raise
             except (VeilError, OSError) as error:
                 stuck.add(action.container)
-                self._troubles.failed(key, action.container, error, disk_full=await self._is_disk_full(error))
+                self._troubles.failed(key, action.container, error, disk_full=await self._is_disk_full(plan, error))
         return not stuck
 
     async def make_ready(self, key: ReplicaKey, plan: InstancePlan) -> None:
@@ -178,13 +178,15 @@ class Executor:
         if action.verb is Verb.CREATE:
             if self._images.ensure(image, key) is not ImageState.PRESENT:
                 return self._wait_for_image(key, planned, image)
-            self._logs.prepare(key.text, planned.name)
+            self._prepare_logs(key, planned.name)
+            if (folder := self._volumes.guest_folder(key.text)) is not None:
+                planned = replace(planned, spec=replace(planned.spec, layer=folder.layer(planned.name)))
             return await self._make(key, planned)
         if not await self._images.may_start(image, key, action.id):
             return self._wait_for_image(key, planned, image)
         if plan.datasets and not await self._datasets_allow(key, plan, planned.name, starting=planned):
             return False
-        self._logs.prepare(key.text, planned.name)  # the sweep of an Instance that went may have met the one that came back
+        self._prepare_logs(key, planned.name)  # the sweep of an Instance that went may have met the one that came back
         await self._put_log_aside(key, action)
         self._remember_start(key, action)
         async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
@@ -205,9 +207,29 @@ class Executor:
                 return False
         if plan.datasets and not await self._datasets_allow(key, plan, container):
             return False
+        try:
+            await self._choose_disk(key.text, plan)
+        except NotFound as error:
+            self._troubles.refused(key, container, VOLUME_UNAVAILABLE, error)
+            return False
         if plan.hosts is not None:
             self._volumes.write_hosts(plan.hosts)
         return not plan.volumes or await self._volumes_ready(key, plan, container)
+
+    async def _choose_disk(self, instance: str, plan: InstancePlan) -> None:
+        """Puts a new guest on the guests' file system. An Instance stays on the disk on which it began. Raises NotFound."""
+        volumes, logs = self._volumes, self._logs.paths
+        is_lent = volumes.guest_folder(instance) is not None
+        if not is_lent and not plan.own and volumes.guests.is_wanted:
+            is_lent = not (logs.instance(instance).exists() or (volumes.home(instance) / "disk").exists())
+        if is_lent:
+            await asyncio.to_thread(volumes.prepare_guest, instance, [planned.name for planned in plan.everything])
+        claims = [volume.source for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
+        await volumes.guest_claims.hold(instance, claims, as_guest=is_lent)
+
+    def _prepare_logs(self, key: ReplicaKey, container: str) -> None:
+        folder = self._volumes.guest_folder(key.text)
+        self._logs.prepare(key.text, container, last_words_in=folder.container(container) if folder else None)
 
     async def _datasets_allow(self, key: ReplicaKey, plan: InstancePlan, container: str, starting: Planned | None = None) -> bool:
         """True if the Instance has its datasets; with ``starting``, if that container may start and the record says so."""
@@ -243,9 +265,9 @@ class Executor:
             self._troubles.set(key, planned.name, trouble)
         return False
 
-    async def _is_disk_full(self, error: VeilError | OSError) -> bool:
+    async def _is_disk_full(self, plan: InstancePlan, error: VeilError | OSError) -> bool:
         """What a full disk breaks does not always say so: runc cannot write its state, and says nothing more."""
-        if not isinstance(error, ContainerFailed):
+        if not isinstance(error, ContainerFailed) or (not plan.own and self._volumes.guests.share() is not None):
             return False
         try:
             disk = await self._runtime.disk()
@@ -273,6 +295,8 @@ class Executor:
             reason = PORT_TAKEN if isinstance(error, Conflict) else NETWORK_UNAVAILABLE
             self._troubles.refused(key, action.container, reason, error)
             return False
+        if isinstance(self._networks, Networks) and (folder := self._volumes.guest_folder(key.text)) is not None:
+            await self._networks.keep_files_in(folder.path, network)
         return True
 
     async def _make(self, key: ReplicaKey, planned: Planned) -> bool:

@@ -280,7 +280,7 @@ class InstanceReconciler:
         if plan.is_ending:
             status, cause = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key)), ""
         else:
-            status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
+            status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         self._assignments.containers[key] = container_reports(plan, actual, seen, address)
         self._assignments.publish(key, status, said=cause)
@@ -295,6 +295,7 @@ class InstanceReconciler:
         if actual and self._datasets is not None:
             await self._datasets.runs.see(key.text, actual)
         if not actual and key not in self._assignments.statuses:
+            self._volumes.guest_claims.release(key.text)
             self._restart_requests.done(key)
             if key in self._assignments.ended and self._containers.listed:
                 self._on_gone(key)
@@ -314,14 +315,15 @@ class InstanceReconciler:
         if key not in self._assignments:
             self._on_gone(key)
 
-    async def _remove_volumes(self, instance: str, namespace_id: NamespaceId) -> None:
+    async def _remove_volumes(self, instance: str, namespace_id: NamespaceId, *, for_good: bool = False) -> None:
         async with self._removals.taken(namespace_id, at_most_s=REMOVAL_MAX_S):
-            await asyncio.to_thread(self._volumes.remove, instance)
+            await asyncio.to_thread(self._volumes.remove, instance, for_good=for_good)
+        self._volumes.guest_claims.release(instance)
 
     async def remove_files(self, instance: str, namespace_id: NamespaceId = NO_NAMESPACE) -> None:
         """Removes all but its containers. The namespace is not known of what an earlier agent has left."""
         self._logs.remove(instance)
-        await self._remove_volumes(instance, namespace_id)
+        await self._remove_volumes(instance, namespace_id, for_good=True)
         await asyncio.to_thread(self._evictions.remove, instance)
         if self._datasets is not None:
             await self._datasets.runs.forget(instance)

@@ -8,6 +8,7 @@ from veil.agent.machine.consent import Consent
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.spec import InstancePlan
 from veil.agent.volumes.directories import VolumeKind, Volumes
+from veil.agent.volumes.guest_disk import is_lent
 from veil.runtime.images.credentials import usable
 from veil.runtime.images.reference import ImageReference, has_registry, parse_reference
 from veil.types import ReplicaKey
@@ -61,6 +62,16 @@ class InstanceWarnings:
             return self.networks is None or plan.network is None or not self.networks.is_shared(plan.network.home.name)
 
         return self._would_wait(is_apart)
+
+    def guests_on_host_disk(self) -> list[str]:
+        """Returns the guests that have their own files or a claim on the host's disk."""
+        names = []
+        for key, plan in self.plans().items():
+            homes = [volume.source.parent for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
+            has_begun = any(planned.spec.stdout.parent.exists() for planned in plan.everything)
+            if not plan.own and has_begun and not (self._volumes.guest_folder(key.text) and all(map(is_lent, homes))):
+                names.append(self._assignments.name(key))
+        return sorted(names)
 
     def plans(self) -> dict[ReplicaKey, InstancePlan]:
         """Returns the plans of all Instances that have not ended for good."""

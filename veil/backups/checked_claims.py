@@ -29,3 +29,5 @@ class LocalClaim(ListableClaim):
     """Is a claim whose data this node may back up or replace."""
 
     directory: Path
+    in_share: bool = False
+    """True if it lies on the guests' file system, where nothing has to stay free for the machine."""

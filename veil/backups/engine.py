@@ -103,7 +103,15 @@ class BackupEngine:
         repository, directory = claim.repository, claim.directory
         async with self._turn(repository), self._session(repository, self._settings.timeout_s, own=own) as session:
             copy = chosen(await _copies(session), at_s=at_s, copy_id=copy_id)
-            return await restore_copy(session, copy, directory, size_bytes=size_bytes, old=old, progress=progress or _unobserved)
+            return await restore_copy(
+                session,
+                copy,
+                directory,
+                size_bytes=size_bytes,
+                old=old,
+                progress=progress or _unobserved,
+                in_share=claim.in_share,
+            )
 
     def _turn(self, repository: ClaimRepository) -> asyncio.Lock:
         return self._busy.setdefault(f"{repository.namespace}/{repository.claim}", asyncio.Lock())

@@ -18,8 +18,8 @@ from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
 from veil.backups.snapshots import RestoredBackup, StoredBackup
 from veil.backups.space import SpaceWatch, free_bytes
-from veil.runtime.machine import libc
 from veil.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
+from veil.runtime.machine.trees import exchange, sync_disk
 from veil.wire.released.sentences import CANNOT_RESTORE
 
 SLACK_BYTES = 1 << 20
@@ -28,7 +28,6 @@ SLACK_BYTES = 1 << 20
 FILE_LEAST_BYTES = 256 << 20
 """The least limit on the size of one file: it holds for restic's cache too, whose packs have up to 128 MiB."""
 
-_AT_FDCWD, _RENAME_EXCHANGE = -100, 2
 _COMPLAINT = re.compile(r"ignoring error for (.*?): (.*)")
 _ATTRIBUTE = re.compile(r"(xattr|chmod|chown)\b.*: (operation not (permitted|supported)|invalid argument)$", re.IGNORECASE)
 _COUNTED = re.compile(r"Fatal: There were \d+ errors")
@@ -42,6 +41,7 @@ async def restore_copy(
     size_bytes: int,
     old: Path | None,
     progress: Callable[[int, int], None],
+    in_share: bool = False,
 ) -> RestoredBackup:
     """See :meth:`veil.backups.engine.BackupEngine.restore`."""
     listing = await _listing(session, copy)
@@ -51,7 +51,7 @@ async def restore_copy(
     beside.mkdir(mode=0o700, parents=True)
     try:
         target.mkdir()
-        watch = _watch(session, target, listing, size_bytes, progress)
+        watch = _watch(session, target, listing, size_bytes, progress, in_share=in_share)
         excluded = [f"--exclude={_pattern(path)}" for path in listing.devices]
         outcome = await session.attempt(
             *("restore", "--no-lock", "--verify", "--target", TARGET, *excluded, "--", copy.id),
@@ -62,7 +62,7 @@ async def restore_copy(
         await asyncio.to_thread(watch.count)
         restored = target / DATA.lstrip("/")
         missing = await asyncio.to_thread(_verify, session, outcome, listing, restored)
-        await asyncio.to_thread(_sync, target)
+        await asyncio.to_thread(sync_disk, target)
         _exchange(restored, directory, old)
     finally:
         await asyncio.to_thread(remove_tree, beside)
@@ -106,14 +106,20 @@ async def _listing(session: ResticSession, copy: StoredBackup) -> BackupListing:
 
 
 def _watch(
-    session: ResticSession, target: Path, listing: BackupListing, size_bytes: int, progress: Callable[[int, int], None]
+    session: ResticSession,
+    target: Path,
+    listing: BackupListing,
+    size_bytes: int,
+    progress: Callable[[int, int], None],
+    *,
+    in_share: bool,
 ) -> SpaceWatch:
     """Raises BackupFailed if the listing says that the backup does not fit. It may lie, so the watch measures what is written."""
-    loop, reserve_bytes = asyncio.get_running_loop(), session.settings.free_mib << 20
+    loop, reserve_bytes = asyncio.get_running_loop(), 0 if in_share else session.settings.free_mib << 20
     needs = f"{listing.least_bytes / (1 << 20):.1f} MiB"
     too_large = BackupFailed(BackupReason.TOO_LARGE, f"the backup takes more than the claim's {size_bytes / (1 << 20):g} MiB")
     disk_full = BackupFailed(
-        BackupReason.DISK_FULL, f"the node's disk cannot hold the backup's {needs} and keep {session.settings.free_mib} MiB free"
+        BackupReason.DISK_FULL, f"the node's disk cannot hold the backup's {needs} and keep {reserve_bytes >> 20} MiB free"
     )
     if listing.least_bytes > size_bytes:
         raise BackupFailed(BackupReason.TOO_LARGE, f"{too_large.message}: at least {needs}")
@@ -160,18 +166,10 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListi
     return tuple(f"{what} {named(paths)}" for what, paths in lacking if paths)
 
 
-def _sync(directory: Path) -> None:
-    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        libc.call("syncfs", handle, about=directory)
-    finally:
-        os.close(handle)
-
-
 def _exchange(restored: Path, directory: Path, old: Path | None) -> None:
     """``directory`` has data at every moment, and what is to be ``old`` never lies where it would be removed."""
     if not os.path.lexists(directory):
         restored.rename(directory)
         return
     new = restored.rename(old) if old else restored
-    libc.call("renameat2", _AT_FDCWD, bytes(new), _AT_FDCWD, bytes(directory), _RENAME_EXCHANGE, about=directory)
+    exchange(new, directory)

@@ -108,8 +108,13 @@ def api_of(node: NodeRecord) -> ApiClient:
 OWN_CONDITION = "ChainSynced"
 """Written by the node about itself, with all its others at once. A Node object without it says what others see alone."""
 
-MEANT = {("Eligible", "Cordoned"), ("LimitsEnforced", "LimitMissing")}
-"""A node is ready without these conditions: its operator wants the first unmet, and waiting does not mend the second."""
+MEANT = {
+    ("Eligible", "Cordoned"),
+    ("GuestDiskFixed", "HostDiskShown"),
+    ("GuestDiskFixed", "GuestsOnHostDisk"),
+    ("LimitsEnforced", "LimitMissing"),
+}
+"""A node is ready without these conditions: its operator wants the first unmet, and waiting does not mend the others."""
 
 
 async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection[str] = ()) -> None:

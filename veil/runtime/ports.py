@@ -89,6 +89,8 @@ class ContainerSpec:
     capabilities: Sequence[str] | None = None
     """The container keeps these of CAPABILITIES; None for all."""
     read_only_root: bool = False
+    layer: Path | None = None
+    """The directory for what it writes to its root, which the caller counts and removes. Only containerd's overlayfs has it."""
     mounts: Sequence[Mount] = ()
     runtime_class: str = ""
     """What runs it, by a name that the driver was given; runc, or whatever the driver has, when empty."""

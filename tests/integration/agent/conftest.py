@@ -26,3 +26,4 @@ async def machine(private: PrivateContainerd, archive: Path, tmp_path: Path) -> 
     await made.networks.clear()
     await made.runtime.close()
     made.journal.close()
+    made.volumes.guests.disk.remove()

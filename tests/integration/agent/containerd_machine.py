@@ -16,6 +16,7 @@ from veil.agent.machine.consent import Consent
 from veil.agent.network.networks import Networks, networks_in
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.directories import Volumes
+from veil.agent.volumes.guest_disk import GuestDisk
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
@@ -23,7 +24,7 @@ from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.images.registries import Registries
 from veil.runtime.ports import ContainerState
 from veil.store.journal import Journal
-from veil.types import Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
+from veil.types import Figures, Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Resources
 
@@ -68,9 +69,12 @@ class Machine:
         self.networks = networks_of(directory)
         self.journal = Journal(directory / "journal.db")
         self.datasets: DatasetGuard | None = None
+        self.share: Figures | None = None
         self.agent = self.new_agent()
 
     def new_agent(self) -> Agent:
+        guests = GuestDisk(self.directory, lambda: self.share)
+        self.volumes = Volumes(self.directory / "volumes", host_paths=[self.directory / "shared"], guests=guests)
         return Agent(
             self.runtime,
             self.journal,
@@ -80,7 +84,7 @@ class Machine:
             setup=AgentSetup(
                 node=self.node,
                 consent=Consent(ports=(range(1, 65536),)),
-                volumes=Volumes(self.directory / "volumes", host_paths=[self.directory / "shared"]),
+                volumes=self.volumes,
                 networks=self.networks,
                 datasets=self.datasets,
             ),

@@ -21,12 +21,13 @@ from veil.agent.network.networks import Networks, Ways
 from veil.agent.plan.keys import DesiredInstance, container_id
 from veil.agent.plan.runtime_classes import RUNC_ALONE
 from veil.agent.volumes.directories import Volumes
+from veil.agent.volumes.guest_disk import GuestDisk
 from veil.errors import VeilError
 from veil.runtime.machine.cni import Attachment, Plugins
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, PortMapping
 from veil.services.policies import Policies
 from veil.store.journal import RestartRow
-from veil.types import Generation, ObjectId, ReplicaKey
+from veil.types import Figures, Generation, ObjectId, ReplicaKey
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Resources
 from veil.wire.placement.rounds import InstanceStatus
@@ -195,6 +196,7 @@ class Host:
         self.consent = Consent(network=True, ports=(range(1, 65536),))
         self.classes = RUNC_ALONE
         self.datasets: DatasetGuard | None = None
+        self.share: Figures | None = None
         self.runtime = SlowRuntime(self.machine)
         self.agent = self.new_agent()
 
@@ -210,6 +212,7 @@ class Host:
                 volumes=Volumes(
                     self.log_dir.with_name("volumes"),
                     host_paths=[self.log_dir.with_name("shared")],
+                    guests=GuestDisk(self.log_dir.parent, lambda: self.share, obstacle="no mounts", owns=lambda of: False),
                     make_memory=lambda point, size: self.in_memory.append((point, size)),
                     unmake_memory=lambda home: self.unmounted.append(home),
                     bind=lambda opened, point: self.bound.append(point),

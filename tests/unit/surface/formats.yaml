@@ -23,6 +23,8 @@ files:
   - { name: journal.db, version: 13, since: "0.9.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
+  # XFS, mounted at share/: guests' files. A folder in claims/ can be a link to share/claims/
+  - { name: share.img, version: 1, since: "0.9.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version

@@ -20,6 +20,7 @@ from veil.agent.logs.files import LOG_FILES_MAX, previous_of, rotated
 from veil.agent.logs.index import LogIndex, index_path
 from veil.agent.logs.reader import LogReader
 from veil.agent.plan.spec import LogPaths
+from veil.agent.volumes.guest_disk import link
 from veil.errors import InvalidInput, NotFound
 from veil.runtime.locks import ThreadLocks
 from veil.types import Clock, LogOptions
@@ -59,10 +60,13 @@ class Logs:
         """
         return self._locks[os.path.dirname(path)]
 
-    def prepare(self, instance: str, container: str) -> None:
-        """Make the directory that the runtime will write to."""
+    def prepare(self, instance: str, container: str, *, last_words_in: Path | None = None) -> None:
+        """Makes the directory that the runtime will write to. ``last_words_in`` is another one for the termination log."""
         self.paths.stream(instance, container, STREAMS[0]).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        last_words.prepare(self.paths.last_words(instance, container))
+        words = self.paths.last_words(instance, container)
+        if last_words_in is not None:
+            link(words, last_words_in / words.name)
+        last_words.prepare(words)
         for stream in STREAMS:
             self._know(self.paths.stream(instance, container, stream))
 
@@ -87,6 +91,8 @@ class Logs:
         paths = [path for path in self._indexes.copy() if str(path).startswith(below)]
         for path in paths if instance in self.spared else ():
             self._observe(path, self._clock.now_s())
+        for container in self.containers(instance) if instance in self.spared else ():
+            last_words.keep(self.paths.last_words(instance, container))
         for path in paths:  # first, so that only a rotation that has begun is waited for
             del self._indexes[path]
         for path in paths:

@@ -2,10 +2,11 @@
 
 import os
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from veil.agent.logs.files import previous_of
-from veil.durable import replace_file
+from veil.durable import replace_file, replacing
 from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
 
 QUOTED_MAX_BYTES, QUOTED_MAX_LINES = 2048, 80
@@ -25,6 +26,13 @@ def put_aside(path: Path) -> None:
         os.truncate(path, 0)
     else:
         previous_of(path).unlink(missing_ok=True)
+
+
+def keep(path: Path) -> None:
+    """Replaces a link to the guests' file system by the words themselves, which then outlive the Instance's folder there."""
+    if path.is_symlink():
+        with suppress(OSError), replacing(path) as file:  # a full disk must not keep the Instance from ending
+            file.write(read(path))
 
 
 def read(path: Path, at_most_bytes: int = LAST_WORDS_MAX_BYTES) -> bytes:

@@ -7,9 +7,12 @@ is in it. The rules are the kubelet's. Figures stay in this process: what is sai
 import asyncio
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from veil.agent.plan.spec import InstancePlan, LogPaths
 from veil.agent.volumes.directories import VolumeKind
+from veil.agent.volumes.guest_disk import is_lent
+from veil.agent.volumes.guest_folders import GuestFolder
 from veil.errors import NotFound
 from veil.runtime.images.reference import full_name
 from veil.runtime.machine.disk_use import tree_bytes
@@ -29,6 +32,10 @@ class Held:
     memory: Mapping[str, int]
     claims: Mapping[str, int] = field(default_factory=dict)
     """Claims stay when the Instance ends, and have room of their own."""
+    lent_bytes: int | None = None
+    """The part of ``disk_bytes`` that lies on the guests' file system; None if the Instance writes on the host's disk."""
+    lent_claims: frozenset[str] = frozenset()
+    """The claims that lie there."""
 
     @property
     def disk_bytes(self) -> int:
@@ -40,10 +47,28 @@ def is_limited(plan: InstancePlan) -> bool:
     return any(planned.disk_bytes for planned in plan.everything) or any(volume.limit_bytes for volume in plan.volumes)
 
 
-def within_requests_bytes(plan: InstancePlan, held: Held) -> int:
-    """Returns how much an Instance holds of what was promised to it, the room of its claims included."""
-    claims = sum(min(held.claims.get(volume.name, 0), volume.limit_bytes) for volume in plan.volumes)
-    return min(held.disk_bytes, requested_bytes(plan)) + claims
+class DiskPart(NamedTuple):
+    """What a claim, or all else of an Instance, holds and was promised. ``is_lent``: it lies on the guests' file system."""
+
+    held_bytes: int
+    promised_bytes: int
+    is_lent: bool
+
+    @property
+    def within_bytes(self) -> int:
+        return min(self.held_bytes, self.promised_bytes)
+
+
+def parts_of(measured: Iterable[tuple[InstancePlan, Held]]) -> list[DiskPart]:
+    """Returns the parts of these Instances, with a claim that several of them have only once. Pure."""
+    parts, claims = [], {}
+    for plan, held in measured:
+        held_bytes = held.disk_bytes if held.lent_bytes is None else held.lent_bytes
+        parts.append(DiskPart(held_bytes, requested_bytes(plan), held.lent_bytes is not None))
+        for volume in plan.volumes:
+            if volume.name in held.claims:
+                claims[volume.source] = DiskPart(held.claims[volume.name], volume.limit_bytes, volume.name in held.lent_claims)
+    return [*parts, *claims.values()]
 
 
 def requested_bytes(plan: InstancePlan) -> int:
@@ -90,7 +115,7 @@ async def image_shares(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan
     return shares
 
 
-async def measure(runtime: Runtime, plan: InstancePlan, logs: LogPaths, instance: str) -> Held:
+async def measure(runtime: Runtime, plan: InstancePlan, logs: LogPaths, instance: str, folder: GuestFolder | None) -> Held:
     """Measures what an Instance holds. Takes a thread for as long as the volumes take to walk through. Raises VeilError."""
     containers = {}
     for planned in plan.everything:
@@ -99,15 +124,21 @@ async def measure(runtime: Runtime, plan: InstancePlan, logs: LogPaths, instance
         except NotFound:
             written = 0
         containers[planned.name] = written
-    return await asyncio.to_thread(_with_trees, containers, plan, logs, instance)
+    return await asyncio.to_thread(_with_trees, containers, plan, logs, instance, folder)
 
 
-def _with_trees(written: Mapping[str, int], plan: InstancePlan, logs: LogPaths, instance: str) -> Held:
+def _with_trees(
+    written: Mapping[str, int], plan: InstancePlan, logs: LogPaths, instance: str, folder: GuestFolder | None
+) -> Held:
     empty_dirs = [volume for volume in plan.volumes if volume.kind is VolumeKind.EMPTY_DIR]
     claims = [volume for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
+    layers = {name: tree_bytes(folder.container(name), inodes_count=True) if folder else 0 for name in written}
+    volumes = {volume.name: tree_bytes(volume.source, inodes_count=True) for volume in empty_dirs if not volume.in_memory}
     return Held(
-        containers={name: size + tree_bytes(logs.container(instance, name)) for name, size in written.items()},
-        volumes={volume.name: tree_bytes(volume.source, inodes_count=True) for volume in empty_dirs if not volume.in_memory},
+        containers={name: size + layers[name] + tree_bytes(logs.container(instance, name)) for name, size in written.items()},
+        volumes=volumes,
+        lent_bytes=sum(layers.values()) + sum(volumes.values()) if folder else None,
+        lent_claims=frozenset(volume.name for volume in claims if is_lent(volume.source.parent)),
         memory={volume.name: tree_bytes(volume.source, inodes_count=True) for volume in empty_dirs if volume.in_memory},
         claims={volume.name: tree_bytes(volume.source, inodes_count=True) for volume in claims},
     )

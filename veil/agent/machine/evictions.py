@@ -3,28 +3,33 @@
 This finds them, one look after the other, and remembers them until the agent has ended them. An Instance that is to be started
 again begins anew after a pause, init containers and empty volumes included; one that is not is marked in a file, so that no
 later agent takes it for one that has not run yet.
+
+On a node with a share, guests are judged apart, by their own limits and the share. The machine's pressure ends only the owner's.
 """
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
-from pathlib import Path
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, Trouble, again
+from veil.agent.machine.disk_account import DiskAccount
 from veil.agent.machine.disk_use import (
     EVICTED_MIN_BYTES,
+    DiskPart,
     Held,
     excess,
     image_shares,
     is_limited,
     measure,
     most_over,
-    within_requests_bytes,
+    parts_of,
 )
+from veil.agent.machine.image_gc import ImageGc
 from veil.agent.machine.pressure import Pressure, is_short, pressures, read_machine
 from veil.agent.plan.spec import InstancePlan, LogPaths
 from veil.agent.status import EVICTED
+from veil.agent.volumes.directories import Volumes
 from veil.errors import ContainerFailed, NotFound, RuntimeUnavailable, VeilError
 from veil.runtime.ports import Runtime
 from veil.types import Clock, ReplicaKey
@@ -52,7 +57,7 @@ class Eviction(NamedTuple):
 class Evictions:
     """Finds and remembers the Instances to evict.
 
-    ``plans`` returns those that run here, ``free`` removes what is unused, and ``wake`` is called with each that has to go.
+    ``plans`` returns those that run here, and ``wake`` is called with each that has to go.
     """
 
     def __init__(
@@ -60,18 +65,20 @@ class Evictions:
         runtime: Runtime,
         clock: Clock,
         logs: LogPaths,
-        marks: Path,
+        volumes: Volumes,
         *,
         plans: Callable[[], Mapping[ReplicaKey, InstancePlan]],
-        free: Callable[[], Awaitable[object]],
+        images: ImageGc,
         wake: Callable[[ReplicaKey], None],
     ) -> None:
         self._runtime = runtime
         self._clock = clock
         self._logs = logs
-        self._marks = marks
+        self._volumes = volumes
+        self._marks = logs.root.with_name("evicted")
         self._plans = plans
-        self._free = free
+        self._images = images
+        self.account = DiskAccount(volumes.guests)
         self._wake = wake
         self._pending: dict[ReplicaKey, Eviction] = {}
         self._pauses: dict[ReplicaKey, Trouble] = {}
@@ -79,7 +86,7 @@ class Evictions:
         """These Instances were last ended because the node ran out of something."""
         self._marked: dict[str, str] = {}
         self.within_requests_bytes = 0
-        """What Instances held of the disk that was promised to them, when it was last looked at."""
+        """What Instances held of the host's disk that was promised to them, when it was last looked at."""
 
     async def run(self) -> None:
         """Look again and again; never ends by itself."""
@@ -94,35 +101,76 @@ class Evictions:
 
     async def look(self) -> None:
         """Looks once for Instances to evict. Raises VeilError, OSError."""
-        await self._look_at_disk()
+        parts = await self._look_at_guests() + await self._look_at_disk()
+        self.within_requests_bytes = sum(part.within_bytes for part in parts if not part.is_lent)
         scarce = pressures(read_machine(await self._runtime.disk())) - {Pressure.DISK}
         for short in sorted(scarce):
-            plans = {key: plan for key, plan in self._plans().items() if not self.rests(key)}
-            if not self._pending and (found := await _heaviest(self._runtime, plans, short)) is not None:
+            plans = self._present(in_share=False)
+            if self._none_is_leaving(plans) and (found := await _heaviest(self._runtime, plans, short)) is not None:
                 worst, why = found
                 self._evict(worst, Eviction(why, for_the_node=True))
 
-    async def _look_at_disk(self) -> None:
+    def _present(self, *, in_share: bool) -> dict[ReplicaKey, InstancePlan]:
+        """Returns the guests of the node's share, or all other Instances, but for those that rest."""
+        has_share = self._volumes.guests.lent_bytes() is not None
+        return {
+            key: plan for key, plan in self._plans().items() if (has_share and not plan.own) == in_share and not self.rests(key)
+        }
+
+    async def _look_at_disk(self) -> list[DiskPart]:
         short = is_short(await self._runtime.disk())
         if short:
-            await self._free()
+            await self._images.collect()
             short = is_short(await self._runtime.disk())
-        seen: list[tuple[ReplicaKey, InstancePlan, Held]] = []
-        within_bytes = 0
-        for key, plan in list(self._plans().items()):
-            if key not in self._pending and not self.rests(key) and (short or is_limited(plan)):
-                held = await measure(self._runtime, plan, self._logs, key.text)
-                within_bytes += within_requests_bytes(plan, held)
-                if message := excess(plan, held):
-                    self._evict(key, Eviction(message, for_the_node=False))
-                else:
-                    seen.append((key, plan, held))
-        self.within_requests_bytes = within_bytes
-        if short and not self._pending:
-            images = await image_shares(self._runtime, {key: plan for key, plan, _ in seen})
+        plans = self._present(in_share=False)
+        seen = await self._hold_to_limits({key: plan for key, plan in plans.items() if short or is_limited(plan)})
+        if short and self._none_is_leaving(plans):
+            images = await image_shares(self._runtime, plans)
             if (worst := most_over(seen, images)) is not None:
                 why = "the node's disk is nearly full and this instance was furthest above its request"
                 self._evict(worst, Eviction(f"{why}, with its image" if images[worst] else why, for_the_node=True))
+        return parts_of((plan, held) for _, plan, held in seen)
+
+    async def _look_at_guests(self) -> list[DiskPart]:
+        plans, size_bytes = self._present(in_share=True), self._volumes.guests.lent_bytes()
+        wanted = [planned.spec.image for plan in plans.values() for planned in plan.everything]
+        await self._images.collect_of_guests(wanted, size_bytes)
+        if size_bytes is None:
+            return []
+        short = self.account.is_short()
+        seen = await self._hold_to_limits(
+            {key: plan for key, plan in plans.items() if short or is_limited(plan) or not self._volumes.guest_folder(key.text)}
+        )
+        parts = parts_of((plan, held) for _, plan, held in seen)
+        claims = self._volumes.guest_claims
+        idle = claims.on_host() - {volume.source for plan in plans.values() for volume in plan.volumes}
+        self.account.note(parts, await claims.idle_bytes(idle))
+        if not plans or not self._none_is_leaving(plans):
+            return parts
+        if short and self.account.is_short() and (worst := most_over(seen, {})) is not None:
+            why = "the disk that the node lends is nearly full and this instance was furthest above its request"
+            self._evict(worst, Eviction(why, for_the_node=True))
+        elif sum((images := await image_shares(self._runtime, plans)).values()) > size_bytes:
+            why = "the guests' images are larger than the disk that the node lends, and this instance had the largest"
+            self._evict(max(images, key=lambda key: (images[key], key)), Eviction(why, for_the_node=True))
+        return parts
+
+    def _none_is_leaving(self, plans: Mapping[ReplicaKey, InstancePlan]) -> bool:
+        return not any(key in self._pending or self.rests(key) for key in plans)
+
+    async def _hold_to_limits(self, plans: Mapping[ReplicaKey, InstancePlan]) -> list[tuple[ReplicaKey, InstancePlan, Held]]:
+        """Returns what the Instances hold, and evicts those that hold more than they may."""
+        seen = []
+        for key, plan in plans.items():
+            if key not in self._pending and not self.rests(key):
+                held = await self._measure(key, plan)
+                seen.append((key, plan, held))
+                if message := excess(plan, held):
+                    self._evict(key, Eviction(message, for_the_node=False))
+        return seen
+
+    async def _measure(self, key: ReplicaKey, plan: InstancePlan) -> Held:
+        return await measure(self._runtime, plan, self._logs, key.text, self._volumes.guest_folder(key.text))
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
         """Returns what an Instance holds, with what stays when it ends.
@@ -132,7 +180,7 @@ class Evictions:
         plan = self._plans().get(key)
         if plan is None:
             raise NotFound(f"{key.text} is not here")
-        held = await measure(self._runtime, plan, self._logs, key.text)
+        held = await self._measure(key, plan)
         return held.disk_bytes + sum(held.claims.values())
 
     def pending(self, key: ReplicaKey) -> Eviction | None:

@@ -3,6 +3,9 @@
 From 85 % on, the images that were not used for the longest time go, one after the other, until 80 % is reached. Only images that
 were pulled can go: one that was imported from a file could not be fetched again. What has been here for less than two minutes
 stays, because its container may be on the way.
+
+On a node with a share, guests' images go only when together they are larger than its disk: a guest's registry sees each pull,
+and must not learn from it how full the owner's disk is.
 """
 
 import asyncio
@@ -25,7 +28,15 @@ PERIOD_S = 300.0
 class ImageGc:
     """Collects unused images. ``wanted`` returns the images of what is to run here. ``removed`` is called when images went."""
 
-    def __init__(self, runtime: Runtime, clock: Clock, wanted: Callable[[], Iterable[str]], removed: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        runtime: Runtime,
+        clock: Clock,
+        wanted: Callable[[], Iterable[str]],
+        removed: Callable[[], None],
+        of_guests: dict[str, float],
+    ) -> None:
+        self._of_guests = of_guests
         self._runtime = runtime
         self._clock = clock
         self._wanted = wanted
@@ -56,7 +67,7 @@ class ImageGc:
         count = 0
         if percent(await self._runtime.disk()) < HIGH_PERCENT:
             return count
-        old = [image for image in images if now_s - self._seen_s[image.name] >= MIN_AGE_S]
+        old = [image for image in images if now_s - self._seen_s[image.name] >= MIN_AGE_S and image.name not in self._of_guests]
         for image in candidates(old, used, self._used_s):
             await self._runtime.remove_image(image.name)
             self._removed()
@@ -66,6 +77,25 @@ class ImageGc:
                 return count
         log.warning("the disk for containers is full, and no unused image is left to remove")
         return count
+
+    async def collect_of_guests(self, wanted: Iterable[str], most_bytes: int | None) -> None:
+        """Removes the images that guests have left, until all of theirs fit ``most_bytes``. None means that there is no share.
+
+        ``wanted`` are those of the present guests. Raises VeilError.
+        """
+        if most_bytes is None:
+            return self._of_guests.clear()
+        if not (unused := self._of_guests.keys() - _full(wanted)):
+            return None
+        pulled = {image.name for image in await self._runtime.images() if image.pulled}
+        sizes = {name: await self._runtime.image_bytes(name) for name in pulled & self._of_guests.keys()}
+        for name in sorted(unused & pulled, key=lambda name: (self._of_guests[name], name)):
+            if sum(sizes.values()) > most_bytes:
+                del sizes[name], self._of_guests[name]
+                if name not in _full(self._wanted()):
+                    await self._runtime.remove_image(name)
+                self._removed()
+        return None
 
 
 def candidates(images: Iterable[Image], used: Collection[str], used_s: Mapping[str, float]) -> list[Image]:

@@ -16,7 +16,7 @@ from veil.agent.backoff import Trouble, again
 from veil.agent.status import IMAGE_PULL, IMAGE_REFUSED_BY_NODE, PULLING
 from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
-from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again
+from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.ports import Runtime
 from veil.slots import NamespaceSlots
@@ -127,7 +127,18 @@ class ImagePulls:
     What is here for one login is not here for another: whether it may have the image, the registry says.
     """
 
-    def __init__(self, runtime: Runtime, clock: Clock, wake: Callable[[ReplicaKey], None], policy: ImagePolicy) -> None:
+    def __init__(
+        self,
+        runtime: Runtime,
+        clock: Clock,
+        wake: Callable[[ReplicaKey], None],
+        policy: ImagePolicy,
+        *,
+        has_share: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._has_share = has_share
+        self.of_guests: dict[str, float] = {}
+        """When a guest last got each image, by its full name, on a node with a share."""
         self._runtime = runtime
         self._policy = policy
         self._clock = clock
@@ -206,9 +217,9 @@ class ImagePulls:
         """Returns why an image is not here, from the first failure until a pull succeeds; None also while it is on its way."""
         return None if request in self._pulls else self._troubles.get(request)
 
-    @property
-    def pulling(self) -> frozenset[str]:
-        return frozenset(request.image for request in self._pulls)
+    def pulling_for(self, key: ReplicaKey) -> frozenset[str]:
+        """Returns the images that are on their way for an Instance's namespace: it learns nothing of the pulls of others."""
+        return frozenset(request.image for request in self._pulls if request.namespace_id == key.namespace_id)
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
@@ -263,6 +274,11 @@ class ImagePulls:
 
     async def _fetch(self, request: ImageRequest) -> str:
         """Returns the image's manifest. An image that is here, and will do, waits for no slot."""
+        if request.policy is PullPolicy.NEVER and not request.own and self._has_share():
+            reference = parse_reference(request.image)  # what only the owner has pulled counts as absent
+            loaded = [image.name for image in await self._runtime.images() if not image.pulled]
+            if str(reference) not in (*loaded, *self.of_guests):
+                raise never_pulled(reference, guarded=False)
         if request.template is None and self._slots.would_wait(request.namespace_id):
             with suppress(ImageUnavailable):
                 return await self._runtime.pull(request.image, request.login, PullPolicy.NEVER, trusted=request.own)
@@ -276,6 +292,8 @@ class ImagePulls:
             now_s = self._clock.monotonic_s()
             self._present = {one: what for one, what in self._present.items() if now_s - what[0] < PRESENT_FOR_S}
             self._present[request] = (now_s, manifest)
+            if not request.own and self._has_share():
+                self.of_guests[str(parse_reference(image))] = now_s
             self._troubles.pop(request, None)
             self._disappointed.pop(request, None)
             self._interrupted.discard(request)

@@ -30,6 +30,7 @@ from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.addresses import Addresses
 from veil.agent.plan.network_spec import ALIASES, HOSTS, NAMESPACE, RESOLV, Network
 from veil.agent.plan.resolvers import names_conf, resolv_conf
+from veil.agent.volumes.guest_disk import link
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import Conflict, ContainerFailed, VeilError
@@ -314,6 +315,13 @@ class Networks:
             await self._name(network.namespace)
             if network.uplink is not None:
                 await catching.wait_for_carrier(network.home / NAMESPACE)
+
+    async def keep_files_in(self, folder: Path, network: Network) -> None:
+        """Moves the files that containers mount to ``folder``, before the first one is made. Raises OSError."""
+        for mount in network.mounts:
+            if not mount.source.is_symlink():
+                async with self._naming:
+                    link(mount.source, Path(shutil.copy(mount.source, folder)))
 
     async def _attach_if_missing(self, network: Network) -> None:
         await self._read()

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.agent.volumes.guest_disk import is_lent
 from veil.agent.volumes.made_claims import MadeClaims
 from veil.runtime.machine.disk_use import remove_tree
 from veil.store.deleted_claims import HELD_S
@@ -50,7 +51,7 @@ class DataDirectories:
         for path in (path for path in kept.expired if (self._root / path).is_dir()):
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)
-        for home in filter(Path.is_dir, self._root.glob("*")):
+        for home in filter(Path.is_dir, self._root.glob("[!.]*")):
             mark, now_s = home / MARK, self._clock.now_s()
             if home.name in kept.homes:
                 mark.unlink(missing_ok=True)
@@ -58,6 +59,9 @@ class DataDirectories:
                 mark.write_text(str(int(now_s)))
             elif now_s - float(since) >= KEPT_S:
                 log.info("removed the data of a deleted workload: %s", home.name[:16])
+                if is_lent(home):
+                    remove_tree(home.resolve())
+                    home.unlink(missing_ok=True)
                 remove_tree(home)
         self._made.forget(paths=kept.expired, but_homes=kept.homes)
         self._made.adopt()

@@ -18,6 +18,9 @@ from threading import Lock
 from typing import Any
 from uuid import UUID
 
+from veil.agent.volumes.guest_claims import GuestClaims
+from veil.agent.volumes.guest_disk import INSTANCES, GuestDisk
+from veil.agent.volumes.guest_folders import GuestFolder
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
 from veil.agent.volumes.made_claims import MadeClaims
 from veil.agent.volumes.nfs import NfsMounts
@@ -228,7 +231,7 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
 
 
 class Volumes:
-    """Keeps the volumes below one directory. Every method blocks, and but for one none is for the event loop."""
+    """Keeps the volumes below one directory. Methods block, unless they say otherwise."""
 
     def __init__(
         self,
@@ -236,12 +239,15 @@ class Volumes:
         *,
         host_paths: Sequence[Path] = (),
         nfs: NfsMounts | None = None,
+        guests: GuestDisk | None = None,
         make_memory: Callable[[Path, int], None] = mount_tmpfs,
         unmake_memory: Callable[[Path], None] = unmount_below,
         bind: Callable[[Path, Path], None] = bind,
     ) -> None:
         self._root = root.resolve()  # as mountinfo has it
         self.made_claims = MadeClaims(self._root.with_name(CLAIMS))
+        self.guests = guests or GuestDisk(root.parent)
+        self.guest_claims = GuestClaims(self._root.with_name(CLAIMS), self.guests)
         self._host_paths = frozenset(host_paths)
         self.nfs = nfs or NfsMounts()
         self._make_memory = make_memory
@@ -258,6 +264,17 @@ class Volumes:
     def claims(self, object_id: ObjectId, uid: str, line: str) -> Path:
         """Returns where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
         return self._root.with_name(CLAIMS) / home_name(object_id, uid, line)
+
+    def guest_folder(self, instance: str) -> GuestFolder | None:
+        """Returns an Instance's folder on the guests' file system; None if it writes on the host's disk. Does not block."""
+        return GuestFolder(self.guests.folder(INSTANCES, instance)) if (self.home(instance) / "disk").is_symlink() else None
+
+    def prepare_guest(self, instance: str, containers: Iterable[str]) -> None:
+        """Puts an Instance on the guests' file system, before anything else is made for it. Raises NotFound, OSError."""
+        self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
+        with self._instances[instance]:
+            folder = GuestFolder(self.guests.provide(INSTANCES, instance))
+            folder.lay(self.home(instance), containers)
 
     def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int, *, has_run: bool = False) -> None:
         """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for what the machine lacks; OSError."""
@@ -278,7 +295,7 @@ class Volumes:
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
         file.home.mkdir(exist_ok=True)
         lines = (LOOPBACK_HOSTS, host_line("127.0.0.1", file.hostname), file.aliases)
-        _write(file.mount.source, "".join(lines).encode(), FILE_MODE)
+        _write(file.mount.source.resolve(), "".join(lines).encode(), FILE_MODE)
 
     def _prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
         for volume in volumes:
@@ -302,19 +319,23 @@ class Volumes:
         for path, point in volume.parts.items():
             mount_part(volume.source, path, point, self._bind)
 
-    def remove(self, instance: str) -> None:
-        """Removes an Instance's volumes. Nothing there = done."""
+    def remove(self, instance: str, *, for_good: bool = False) -> None:
+        """Removes an Instance's volumes, and ``for_good`` all that it has on the guests' file system. Nothing there = done."""
         home = self.home(instance)
         with self._instances[instance]:
             if home.exists():
                 with self._lock:
                     self._unmake_memory(home)
                     forget_parts(home / PARTS)  # with what is in one it would be data that stays
+                if (folder := self.guest_folder(instance)) is not None:
+                    folder.clear()
                 remove_tree(home)
+            if for_good:
+                self.guests.discard(INSTANCES, instance)
 
     def instances(self) -> set[str]:
         """Returns the Instances that have a directory here."""
-        return {path.name for path in self._root.iterdir()} if self._root.is_dir() else set()
+        return {path.name for path in self._root.glob("*")} | self.guests.names(INSTANCES)
 
     def are_allowed(self, volumes: Iterable[Volume]) -> bool:
         """True if the volumes want no path of the machine but those that its operator listed."""

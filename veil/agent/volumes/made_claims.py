@@ -5,6 +5,7 @@ on the disk shows that it is there. Without the disk no new claim is made either
 """
 
 import logging
+import os
 from collections.abc import Collection
 from pathlib import Path
 
@@ -55,17 +56,18 @@ class MadeClaims:
 
     def is_missing(self, directory: Path) -> bool:
         """True if the directory is not there, and may have data."""
-        return not directory.is_dir() and (self._record(directory).exists() or self._lacks_disk())
+        is_unmounted = directory.parent.is_symlink() and not os.path.exists(directory.parent)
+        return is_unmounted or (not directory.is_dir() and (self._record(directory).exists() or self.lacks_disk()))
 
     def require_disk(self) -> None:
         """Raises NotFound while the disk is missing."""
-        if self._lacks_disk():
+        if self.lacks_disk():
             raise NotFound(NO_DISK, hint=HINT)
 
     def forget(self, *, paths: Collection[str], but_homes: Collection[str]) -> None:
         """Forgets the directories at ``paths``, and the folders that are gone and not among ``but_homes``."""
         if self._has_disk():
-            gone = [one.name for one in self._records.glob("*") if not (self._root / one.name).exists()]
+            gone = [one.name for one in self._records.glob("*") if not os.path.lexists(self._root / one.name)]
             for path in (*paths, *(home for home in gone if home not in but_homes)):
                 remove_tree(self._records / path)
 
@@ -83,5 +85,6 @@ class MadeClaims:
     def _has_disk(self) -> bool:
         return (self._root / DISK_MARK).exists() or bool(self._present())
 
-    def _lacks_disk(self) -> bool:
+    def lacks_disk(self) -> bool:
+        """True while the disk with the claims is missing."""
         return self._records.exists() and not self._has_disk()

@@ -60,6 +60,7 @@ ADVICE = {
     "PidsFree": "see which container has so many threads (`ps -eLf`), or raise kernel.pid_max",
     "LimitsEnforced": "remove cgroup_disable= and swapaccount=0 from the kernel's command line, and let the node write to "
     "/sys/fs/cgroup; restart a container that alone is named; if containers use more memory than the node offers, evict some",
+    "GuestDiskFixed": "install xfsprogs, load the modules loop and xfs, and run the node as root with containerd and overlayfs",
     "GpusReady": "install the libraries of NVIDIA's driver (libnvidia-ml.so.1), as new as its kernel module; see nvidia-smi",
     "NetworkGiven": "these instances run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
     "or have their owners select nodes that do",
@@ -98,6 +99,10 @@ ADVICE_BY_REASON = {
     "EpochMissing": "see KeysReady",
     "NotPublished": HOW_TO_BE_DIALLED,
     "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
+    "GuestDiskFailed": "no new guest comes meanwhile; free disk or lend less; if the mount fails, see `dmesg`, and "
+    "run `xfs_repair` on that file while the node is stopped",
+    "GuestsOnHostDisk": "they began before the share, or the node's log says why a claim did not move; ask their owners to "
+    "stop and start them, or drain the node",
     "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
     "HaproxyMissing": "install haproxy; until then no Ingress of this operator's namespaces is served here",
     "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
@@ -122,7 +127,7 @@ ADVICE_BY_REASON = {
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(kind.__name__ for kind in _KINDS)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
+_DISPENSABLE = (_DIALLED, "GuestDiskFixed", "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
 """Holds conditions without which a node does its part all the same."""
 
 _IN_CLUSTER = "RoomHeld"

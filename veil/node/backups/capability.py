@@ -23,6 +23,7 @@ from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.machine_hosting import MachineHosting
 from veil.objects.claims.uses import workloads_using
 from veil.objects.writer import ChainWriter
 from veil.placement.gate.holders import data_holder
@@ -73,6 +74,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
         desired=work.hosting.agent.desired,
         phase=partial(_phase, work),
         ending=lambda: [one.key for one in work.placement.bindings() if one.state == "superseded"],
+        guests=work.hosting.volumes.guest_claims if isinstance(work.hosting, MachineHosting) else None,
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")

@@ -5,13 +5,16 @@ namespace.
 """
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.ports import SessionSource
-from veil.agent.volumes.made_claims import MadeClaims
+from veil.agent.volumes.guest_claims import GuestClaims
+from veil.agent.volumes.guest_disk import is_lent
+from veil.agent.volumes.made_claims import HINT, NO_DISK, MadeClaims
 from veil.backups.checked_claims import CHECKED, ListableClaim, LocalClaim  # noqa: TID251 - this module does the checks
 from veil.backups.repositories import ClaimRepository
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
@@ -56,7 +59,9 @@ class LocalClaims:
         desired: Callable[[], Mapping[ReplicaKey, DesiredInstance]],
         phase: Callable[[ReplicaKey], str],
         ending: Callable[[], Iterable[ReplicaKey]],
+        guests: GuestClaims | None = None,
     ) -> None:
+        self._guests = guests
         self._root = root
         self._made = MadeClaims(root)
         self._projection = projection
@@ -106,7 +111,25 @@ class LocalClaims:
         if any("dataset" in volume for one in self.users(claim) for volume in one.spec.get("volumes") or ()):
             raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
         await asyncio.to_thread(self._made.require_disk)
-        return LocalClaim(proof=CHECKED, repository=repository, directory=self.directory(claim))
+        directory = self.directory(claim)
+        if in_share := is_lent(directory.parent):
+            if not directory.parent.exists():
+                raise NotFound(NO_DISK, hint=HINT)
+            directory = directory.resolve()
+        return LocalClaim(proof=CHECKED, repository=repository, directory=directory, in_share=in_share)
+
+    @asynccontextmanager
+    async def in_place(self, order: BackupOrder, *, own: bool) -> AsyncIterator[None]:
+        """Keeps a checked claim from moving to another disk. A guest's is restored on the guests' file system."""
+        if self._guests is None:
+            yield
+            return
+        holder, as_guest = f"job {id(order)}", order.action == "restore" and not own and self._guests.is_wanted
+        try:
+            await self._guests.hold(holder, [self.directory(order.claim)], as_guest=as_guest)
+            yield
+        finally:
+            self._guests.release(holder)
 
     async def _require_accepted(self, claim: ClaimAddress, within_s: float) -> None:
         """Waits until the node has the claim's directory, or a replica with data of its namespace. Raises Forbidden.

@@ -100,7 +100,10 @@ class ClaimWork:
         answer = None
         while answer is None:  # once more for each restore that a backup gives way to
             tell("waiting for its turn")
-            async with self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore):
+            async with (
+                self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore),
+                self._claims.in_place(order, own=own),
+            ):
                 answer = await (self._restore if is_restore else self._copy)(order, await checked(), tell, own=own)
         return answer
 

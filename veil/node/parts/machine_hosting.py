@@ -13,6 +13,7 @@ from veil.agent.machine.consent import Consent
 from veil.agent.machine.pressure import Pressure
 from veil.agent.machine.use import Measuring
 from veil.agent.plan.builds import Builds
+from veil.agent.volumes import guest_claims, guest_disk
 from veil.agent.volumes.data_directories import DataDirectories, KeptData
 from veil.agent.volumes.directories import CLAIMS, Volumes
 from veil.agent.volumes.nfs import NfsMounts
@@ -20,6 +21,7 @@ from veil.datasets import site
 from veil.datasets.images import DatasetImages
 from veil.node.allowed_images import AllowedImages
 from veil.node.conditions import checks
+from veil.node.conditions.guest_disk import guest_disk_verdict, obstacle_in
 from veil.node.conditions.health import Condition
 from veil.node.conditions.limits import LimitReadings
 from veil.node.datasets import NodeDatasets, facts_of
@@ -99,6 +101,7 @@ class MachineHosting:
         networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(base.identity.peer_id))
         facts = facts_of(state.view, state.viewpoint.owns, lambda task: self.slots.name_of(task))
         self._datasets = NodeDatasets(settings, base.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
+        self.volumes = Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs, guests=self._guest_disk())
         self.agent = Agent(
             runtime,
             base.journal,
@@ -107,7 +110,7 @@ class MachineHosting:
             lambda key, status: self.slots.status_changed(key, status),
             setup=AgentSetup(
                 node=settings.name,
-                volumes=Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs),
+                volumes=self.volumes,
                 networks=networks,
                 image_policy=images,
                 gpus=self._gpus,
@@ -126,6 +129,14 @@ class MachineHosting:
             closed=lambda: bool(self._pressures.active),
             disk_taken=lambda: disk_in_use_bytes(directory) - self.agent.disk_within_requests_bytes,
         )
+
+    def _guest_disk(self) -> guest_disk.GuestDisk:
+        settings, lending = self._base.settings, self._base.lending
+        obstacle = obstacle_in(self._runtime, settings.containerd_snapshotter)
+        guests = guest_disk.GuestDisk(settings.directory, lambda: lending.share, obstacle=obstacle, owns=self._owns)
+        if isinstance(self._runtime, ContainerdRuntime):
+            self._runtime.guests_image_bytes = guests.lent_bytes
+        return guests
 
     @property
     def offers(self) -> NodeOffers:
@@ -156,6 +167,7 @@ class MachineHosting:
             Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(pressures, Pressure.MEMORY)),
             Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(pressures, Pressure.PIDS)),
             Condition("LimitsEnforced", "ReadBack", "LimitMissing", lambda: self._limits.verdict),
+            Condition("GuestDiskFixed", "Mounted", "HostDiskShown", lambda: guest_disk_verdict(self.volumes.guests, warnings)),
             Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(self._gpus)),
             Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
             Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
@@ -167,6 +179,8 @@ class MachineHosting:
     def loops(self) -> list[Periodic]:
         return [
             Periodic("pressure", self._pressures.sync, pressure.PERIOD_S),
+            Periodic("guests' disk", self.agent.sync_guest_disk, guest_disk.PERIOD_S),
+            Periodic("guests' claims", self.volumes.guest_claims.sync, guest_claims.PERIOD_S),
             Periodic("GPUs", self._gpus.sync, gpus.PERIOD_S),
             Periodic("own memory", self._sync_own_use, own_use.PERIOD_S),
             Periodic("datasets", self._sync_datasets, site.PERIOD_S),

@@ -16,7 +16,7 @@ import os
 import signal
 import socket
 import time
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -30,6 +30,7 @@ from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd import events as event_stream
 from veil.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable
 from veil.runtime.containerd.execution import execute
+from veil.runtime.containerd.images.layers import with_layer_in
 from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
 from veil.runtime.containerd.images.volume_files import fill, is_new
@@ -44,6 +45,7 @@ from veil.runtime.containerd.records import (
     CLASS,
     CPU_MILLI,
     EMPTY,
+    LAYER,
     MANIFEST,
     STARTED,
     STDERR,
@@ -68,6 +70,7 @@ from veil.runtime.images.registries import Registries
 from veil.runtime.isolation import cpu_shares
 from veil.runtime.locks import Locks
 from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
+from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.netns import set_up_network_of, tcp_socket_of
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, DiskSpace, ExecResult, ExecSession, RuntimeEvent, Stats
 from veil.runtime.ports import Image as NamedImage
@@ -124,6 +127,8 @@ class ContainerdRuntime:
         image_max_bytes: int = IMAGE_MAX_BYTES,
     ) -> None:
         self._image_max_bytes = image_max_bytes
+        self.guests_image_bytes: Callable[[], int | None] = lambda: None
+        """Returns how large an image of a caller that is not trusted may be, where that has a limit; the node sets it."""
         self._own = OwnMachines(socket.parent / "veil-own" / namespace, cgroup_parent) if confinement.own_machines else None
         self._renewing: asyncio.Task[None] | None = None
         self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
@@ -196,7 +201,8 @@ class ContainerdRuntime:
     async def pull(
         self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
-        return await self._images.pull(image, login, policy, trusted=trusted)
+        most_bytes = None if trusted else self.guests_image_bytes()
+        return await self._images.pull(image, login, policy, trusted=trusted, most_bytes=most_bytes)
 
     async def import_image(self, name: str, archive: Path) -> str:
         return await self._images.load(name, archive)
@@ -372,6 +378,7 @@ class ContainerdRuntime:
                 CPU_MILLI: str(spec.cpu_milli),
                 STOP_SIGNAL: str(image.config.get("StopSignal") or ""),
                 CLASS: spec.runtime_class,
+                LAYER: str(spec.layer or ""),
             },
             snapshotter=self._snapshotter,
             snapshot_key=spec.id,
@@ -380,6 +387,8 @@ class ContainerdRuntime:
         )
         await self._fill_volumes(spec, image)
         await self._call("containers", "Create", container=record)
+        if spec.layer is not None and spec.layer.exists():  # of an earlier container
+            await asyncio.to_thread(remove_tree, spec.layer)
         mounts = await self._snapshots.prepare(spec.id, image.chain)
         with contextlib.suppress(VeilError):  # the start tries again, and says what is wrong
             await self._create_task(record, mounts)
@@ -516,6 +525,8 @@ class ContainerdRuntime:
     def _lay(self, record: Any, spec: Mapping[str, Any], mounts: Any, logs: Sequence[Path]) -> Sequence[Any]:
         """Makes the files and mounts that a task needs, and returns the mounts of its root. Blocks."""
         _touch(record.id, logs)
+        if layer := record.labels.get(LAYER, ""):
+            mounts = with_layer_in(Path(layer), mounts)
         if self._own is not None:
             self._own.lay(record.id, spec, int(record.labels.get(CPU_MILLI, "") or 0))
         return laid(spec, mounts)

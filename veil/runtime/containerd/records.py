@@ -21,6 +21,8 @@ STARTED, STDOUT, STDERR, CHAIN, MANIFEST, EMPTY, CPU_MILLI, STOP_SIGNAL, CLASS =
 """These labels on the record are the driver's own; its list leaves them out. ``EMPTY`` names the labels without a value:
 containerd drops those."""
 
+LAYER = _OWN + "layer"
+"""This label names the directory of a writable layer that is not in the container's snapshot."""
 
 _RUNC_OPTIONS = "containerd.runc.v1.Options"
 

@@ -2,6 +2,7 @@
 
 import logging
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from veil.runtime.machine import libc
@@ -28,6 +29,18 @@ def _listed() -> list[tuple[str, str]]:
     return found
 
 
+def is_mounted_anywhere(name: str) -> bool:
+    """True if any process of the machine has mounted a directory of this unique name, or a part of it."""
+    seen = set()
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        with suppress(OSError):  # it has ended
+            for thread in os.listdir(f"/proc/{pid}/task")[:2]:  # the first can end before the others
+                with suppress(OSError):
+                    seen.add(Path(f"/proc/{pid}/task/{thread}/mountinfo").read_bytes())
+                    break
+    return any(f"/{name}{end}".encode() in listed for listed in seen for end in "/ ")
+
+
 def unmount_below(directory: Path) -> None:
     """Unmounts all below a directory, the last mounted first; detached, so that nothing can hold one."""
     below = os.path.join(directory, "")  # paths would cost more than the unmounting: every container has mounts
@@ -46,7 +59,8 @@ def unmount(point: Path) -> None:
 
 def mount_tmpfs(point: Path, size_bytes: int) -> None:
     """Mounts a file system in memory, for its owner alone. Raises OSError."""
-    mount(point, "tmpfs", f"size={size_bytes},mode=0700", _MS_NOSUID | _MS_NODEV)
+    inodes = max(1 << 14, size_bytes >> 10)  # the kernel's default would show the size of the machine's memory
+    mount(point, "tmpfs", f"size={size_bytes},nr_inodes={inodes},mode=0700", _MS_NOSUID | _MS_NODEV)
 
 
 def bind(source: Path, point: Path) -> None:

@@ -46,7 +46,7 @@ async def test_a_pull_ends_with_the_last_instance_that_waits_for_it(pulls: Image
     for key, left in ((WEB, {"slow:1"}), (DB, set())):
         pulls.forget(key)
         await asyncio.sleep(1)
-        assert pulls.pulling == left
+        assert pulls.pulling_for(key) == left
 
 
 async def test_a_pull_that_was_cancelled_before_it_began_is_made_for_the_next_instance(pulls: ImagePulls) -> None:

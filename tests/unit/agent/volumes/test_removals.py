@@ -29,11 +29,11 @@ async def test_other_volumes_are_prepared_meanwhile(tmp_path: Path, monkeypatch:
 async def test_a_namespace_takes_only_its_share_of_the_threads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     greedy, modest, begun = [replica("greedy", f"w{n}") for n in range(REMOVALS_AT_ONCE)], replica("modest", "web"), []
 
-    async def in_thread(work, *arguments):
+    async def in_thread(work, *arguments, **named):
         if work.__qualname__ == "Volumes.remove" and arguments != (modest.key.text,):
             begun.append(arguments)
             await asyncio.sleep(SLOW_S)
-        return work(*arguments)
+        return work(*arguments, **named)
 
     async with SharedNode(tmp_path) as node:
         await node.start(*greedy, modest)

@@ -11,7 +11,7 @@ import contextlib
 import secrets
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import psutil
 
@@ -33,6 +33,21 @@ SPARED_BYTES = 1 << 30
 
 LOOK_S = 0.25
 """How often the disk is looked at while a layer unpacks: some 100 MB are written in that time."""
+
+
+class ImageRoom(NamedTuple):
+    """Says when the unpacking of an image is broken off."""
+
+    least_free_bytes: int
+    left_bytes: int | None
+    """What its further layers may take. They are counted themselves, so what others write meanwhile changes nothing."""
+
+
+def too_large() -> ImageUnavailable:
+    """Returns the one error for an image that is over its limit or fills the disk."""
+    return ImageUnavailable(
+        "unpacked, the image is too large for this node's disk", hint="make it smaller, or see VEIL_IMAGE_MAX_GIB"
+    )
 
 
 class Snapshots:
@@ -101,14 +116,25 @@ class Snapshots:
         with contextlib.suppress(NotFound):
             await self._call("Remove", key=key)
 
-    async def least_free_bytes(self) -> int:
-        """Returns what has to be free on the disk until an image is unpacked on it, by what is free now."""
-        return least_free_bytes(await self._free_bytes(), self._image_max_bytes)
+    async def room(self, most_bytes: int | None) -> ImageRoom:
+        """Returns the room for an image, by what is free now and the limit that it may have of its own."""
+        free_bytes = await self._free_bytes()
+        if most_bytes is None:
+            return ImageRoom(least_free_bytes(free_bytes, self._image_max_bytes), None)
+        return ImageRoom(least_free_bytes(free_bytes, free_bytes), min(most_bytes, self._image_max_bytes))
+
+    async def less(self, room: ImageRoom, key: str) -> ImageRoom:
+        """Returns the room that a snapshot leaves. Raises ImageUnavailable if it takes more than there is."""
+        if room.left_bytes is None:
+            return room
+        if (left_bytes := room.left_bytes - await self.usage(key)) < 0:
+            raise too_large()
+        return ImageRoom(room.least_free_bytes, left_bytes)
 
     async def _free_bytes(self) -> int:
         return (await asyncio.to_thread(psutil.disk_usage, str(await self.root()))).free
 
-    async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, least_free_bytes: int) -> str:
+    async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, room: ImageRoom) -> str:
         """Unpacks ``layer`` on ``parent``, unless that was done already, and returns the chain id.
 
         Raises DigestMismatch, ImageUnavailable.
@@ -122,7 +148,7 @@ class Snapshots:
         prepared = await self._call("Prepare", lease=lease, key=key, parent=parent, labels=labels)
         try:
             applying = asyncio.create_task(self._apply(layer, diff_id, prepared.mounts, lease))
-            await self._watched(applying, least_free_bytes)
+            await self._watched(applying, key, room)
             await self._call("Commit", lease=lease, name=chain, key=key)
         except AlreadyExists:
             await self.remove(key)
@@ -131,14 +157,15 @@ class Snapshots:
             raise
         return chain
 
-    async def _watched(self, applying: asyncio.Task[None], least_free_bytes: int) -> None:
+    async def _watched(self, applying: asyncio.Task[None], key: str, room: ImageRoom) -> None:
         """Let it end, unless it takes too much of the disk. Raises ImageUnavailable."""
         try:
+            was_free_bytes = await self._free_bytes()
             while not (await asyncio.wait((applying,), timeout=LOOK_S))[0]:
-                if await self._free_bytes() < least_free_bytes:
-                    raise ImageUnavailable(
-                        "unpacked, the image is too large for this node's disk", hint="make it smaller, or see VEIL_IMAGE_MAX_GIB"
-                    )
+                if (free_bytes := await self._free_bytes()) < room.least_free_bytes:
+                    raise too_large()
+                if room.left_bytes is not None and was_free_bytes - free_bytes > room.left_bytes:
+                    await self.less(room, key)  # which walks through all its files
         finally:
             applying.cancel()
             await asyncio.gather(applying, return_exceptions=True)

@@ -18,7 +18,7 @@ from typing import Any
 from veil.errors import AlreadyExists, ImageUnavailable, NotFound
 from veil.runtime.containerd.connection import ContainerdConnection
 from veil.runtime.containerd.images import content
-from veil.runtime.containerd.images.snapshots import Snapshots, chain_id
+from veil.runtime.containerd.images.snapshots import Snapshots, chain_id, too_large
 from veil.runtime.containerd.schema import message
 from veil.runtime.images.config import parse_config
 from veil.runtime.images.credentials import RegistryLogin, usable
@@ -83,10 +83,13 @@ class ContainerdImages:
         self._known[record.target.digest] = image
         return image, record.labels
 
-    async def pull(self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool) -> str:
+    async def pull(
+        self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool, most_bytes: int | None = None
+    ) -> str:
         """Makes an image present and returns its digest.
 
-        ``login``: the caller's own; ``trusted``: see :class:`Registries`. Raises ImageUnavailable, DigestMismatch.
+        ``login``: the caller's own; ``trusted``: see :class:`Registries`; ``most_bytes``: what the image may take,
+        packed or unpacked, with the layers that are here already. Raises ImageUnavailable, DigestMismatch.
         """
         reference, own = parse_reference(name), usable(login)
         full, here, is_given, pulled = str(reference), "", False, False
@@ -103,7 +106,9 @@ class ContainerdImages:
             would_do = is_given and policy is None
             try:
                 ask_timeout_s = ASK_TIMEOUT_S if would_do else None
-                return await self._fetch(reference, login, here, trusted=trusted, ask_timeout_s=ask_timeout_s)
+                return await self._fetch(
+                    reference, login, here, trusted=trusted, ask_timeout_s=ask_timeout_s, most_bytes=most_bytes
+                )
             except ImageUnavailable as error:
                 if not would_do:
                     raise
@@ -124,7 +129,14 @@ class ContainerdImages:
         return await asyncio.to_thread(self._registries.gives_to_all, reference)  # an earlier version fetched it
 
     async def _fetch(
-        self, reference: ImageReference, login: RegistryLogin | None, here: str, *, trusted: bool, ask_timeout_s: float | None
+        self,
+        reference: ImageReference,
+        login: RegistryLogin | None,
+        here: str,
+        *,
+        trusted: bool,
+        ask_timeout_s: float | None,
+        most_bytes: int | None,
     ) -> str:
         """What the registry has now, unless that is ``here``."""
         full, own = str(reference), usable(login)
@@ -140,7 +152,7 @@ class ContainerdImages:
                 for_all = not trusted or await asyncio.to_thread(self._registries.gives_to_all, reference)
                 labels = {LABEL_PULLED: "true", LABEL_FOR_ALL: str(for_all).lower()}
                 labels |= {LABEL_GUARDED: "true"} if own is not None else {}
-                await self._ingest(full, source, manifest, labels=labels)
+                await self._ingest(full, source, manifest, labels=labels, most_bytes=most_bytes)
         if own is not None:
             self._granted.add((full, digest, own))
         elif not trusted:
@@ -172,8 +184,16 @@ class ContainerdImages:
             return manifest.descriptor.digest
 
     async def _ingest(
-        self, name: str, source: ImageSource, manifest: Manifest, *, labels: Mapping[str, str] = MappingProxyType({})
+        self,
+        name: str,
+        source: ImageSource,
+        manifest: Manifest,
+        *,
+        labels: Mapping[str, str] = MappingProxyType({}),
+        most_bytes: int | None = None,
     ) -> None:
+        if most_bytes is not None and sum(layer.size_bytes for layer in manifest.layers) > most_bytes:
+            raise too_large()
         slots = asyncio.Semaphore(PARALLEL_BLOBS)  # noqa: TID251 - only one image's blobs fill it
         async with self._connection.lease() as lease:
 
@@ -194,17 +214,18 @@ class ContainerdImages:
                         group.create_task(fetch(descriptor))
             except ExceptionGroup as errors:
                 raise errors.exceptions[0] from None
-            chain = await self._unpack(manifest, name, lease)
+            chain = await self._unpack(manifest, name, lease, most_bytes)
             await self._store_manifest(manifest, chain, lease)
             await self._record(name, manifest, lease, labels)
 
-    async def _unpack(self, manifest: Manifest, name: str, lease: str) -> str:
+    async def _unpack(self, manifest: Manifest, name: str, lease: str, most_bytes: int | None) -> str:
         diff_ids = parse_config(await content.read_json(self._connection, manifest.config.digest), name).diff_ids
         if len(diff_ids) != len(manifest.layers):
             raise ImageUnavailable(f"image {name}: its config does not match its layers", hint="rebuild the image")
-        chain, least = "", await self._snapshots.least_free_bytes()
+        chain, room = "", await self._snapshots.room(most_bytes)
         for layer, diff_id in zip(manifest.layers, diff_ids, strict=True):
-            chain = await self._snapshots.unpack(layer, diff_id, chain, lease=lease, least_free_bytes=least)
+            chain = await self._snapshots.unpack(layer, diff_id, chain, lease=lease, room=room)
+            room = await self._snapshots.less(room, chain)
         return chain
 
     async def _store_manifest(self, manifest: Manifest, chain: str, lease: str) -> None:
