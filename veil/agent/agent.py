@@ -43,7 +43,7 @@ from veil.agent.warnings import InstanceWarnings
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import EventKind, Runtime
-from veil.types import Clock, Random, ReplicaKey, SystemRandom
+from veil.types import Clock, Figures, Random, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import InstanceStatus
@@ -80,6 +80,8 @@ class AgentSetup:
     gpus: Gpus | None = None
     consent: Consent = field(default_factory=Consent)
     classes: RuntimeClasses = RUNC_ALONE
+    share: Callable[[], Figures | None] = lambda: None
+    """Returns what the node lends; None if it lends whatever is free."""
     datasets: DatasetGuard | None = None
     """None for a node that refuses every Instance with a dataset."""
 
@@ -122,7 +124,7 @@ class Agent:
         self._containers = Containers(runtime, setup.node)
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
-        plans = self._plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes)
+        plans = self._plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes, setup.share)
         self._troubles = Troubles(clock)
         restart_requests = RestartRequests()
         self.warnings = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)

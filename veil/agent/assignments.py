@@ -10,7 +10,7 @@ from veil.agent.status import in_full, same, without_names
 from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
-from veil.types import ReplicaKey
+from veil.types import Figures, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
@@ -98,12 +98,14 @@ class Plans:
         volumes: Volumes,
         networks: Networks | RuntimeNetworks | None,
         classes: RuntimeClasses = RUNC_ALONE,
+        share: Callable[[], Figures | None] = lambda: None,
     ) -> None:
         self._node = node
         self._log_paths = log_paths
         self._volumes = volumes
         self._networks = networks
         self._classes = classes
+        self._share = share
         self._made: dict[ReplicaKey, tuple[DesiredInstance, InstancePlan]] = {}
 
     def of(self, desired: DesiredInstance) -> InstancePlan:
@@ -131,5 +133,6 @@ class Plans:
             network_by_runtime=self._networks is not None and self._networks.by_runtime,
             classes=self._classes,
             nfs=self._volumes.nfs.find,
+            share=None if desired.own else self._share(),
         )
         return plan_instance(desired, surroundings)

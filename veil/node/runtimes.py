@@ -1,6 +1,5 @@
 """The settings say which container runtime a node uses, and how its containers get a network."""
 
-import asyncio
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_c
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.registries import Registries
-from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
+from veil.runtime.machine.cgroups import CgroupLimits
 from veil.runtime.ports import Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.services.policies import FREE
@@ -25,6 +24,9 @@ from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
 """Of the machine's, to all containers: the node takes nothing new from 90 % on (:mod:`veil.agent.machine.pressure`)."""
+
+PIDS_LENT_PERCENT = 50
+"""Of those, to the guests of a node with a share."""
 
 KERNEL_SETTINGS = Path("/proc/sys/kernel")
 
@@ -83,7 +85,7 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
         runc_root=Path(settings.runc_root) if settings.runc_root else None,
         cgroup_parent=settings.cgroup_parent,
         confinement=Confinement(
-            shared_limits=_together(settings),
+            groups=True,
             user_namespaces=for_containers,
             own_profile=for_containers,
             classes=classes.offered,
@@ -101,16 +103,28 @@ def refuses_strangers(settings: NodeSettings, runtime: Runtime) -> bool:
     return not runtime.has_user_namespaces and not only_own_kernels(settings.runtimes, settings.runtime_least)
 
 
-async def leave_room(settings: NodeSettings, runtime: ContainerdRuntime, own_bytes: int, promised_milli: int) -> list[str]:
+async def leave_room(
+    settings: NodeSettings,
+    runtime: ContainerdRuntime,
+    own_bytes: int,
+    promised_milli: int,
+    share: Figures | None = None,
+    *,
+    notice: bool = False,
+) -> list[str]:
     """Lets all containers together have what the node does not use itself, and as much weight as was promised to them.
 
+    With a ``share``, guests have that, and the weight is fixed. ``notice`` is true while a guest has been told to leave.
     Returns the names of the limits that the kernel does not hold afterwards.
     """
-    limits = _together(settings, own_bytes)
-    await asyncio.to_thread(set_limits, settings.cgroup_parent, limits)
-    missing = await asyncio.to_thread(missing_limits, settings.cgroup_parent, limits)
-    has_weight = runtime.weight.set(weight_of(promised_milli, measure_machine(settings.directory).cpu_milli))
-    return missing if has_weight else [*missing, "CPU weight"]
+    whole, machine_milli = _together(settings, own_bytes), measure_machine(settings.directory).cpu_milli
+    lent = None
+    if share is not None:
+        pids = whole.pids * PIDS_LENT_PERCENT // 100
+        lent = CgroupLimits(memory_bytes=share.memory_bytes, pids=pids, cpu_milli=share.cpu_milli)
+        promised_milli = whole.cpu_milli or machine_milli
+    missing = list(await runtime.limit(whole, lent, notice=notice))
+    return missing if runtime.weight.set(weight_of(promised_milli, machine_milli)) else [*missing, "CPU weight"]
 
 
 def weight_of(promised_milli: int, machine_milli: int) -> int:

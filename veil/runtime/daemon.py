@@ -188,6 +188,7 @@ class PrivateContainerd:
             path.unlink(missing_ok=True)
         for directory in (self.directory, self._open_state):
             unmount_below(directory)
+        leftovers.kill_all(leftovers.cgroup_members(self.cgroup_parent))  # the answerer is restarted until its files are gone
         remove_tree(self._open_state)
         if not self._state.is_symlink():
             remove_tree(self._state)

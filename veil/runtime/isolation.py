@@ -50,9 +50,12 @@ def cpu_shares(cpu_milli: int) -> int:
     return max(MIN_CPU_SHARES, (cpu_milli or UNNAMED_CPU_MILLI) * 1024 // 1000)
 
 
-def oom_score(memory_bytes: int) -> int:
-    """Returns a score lowered by the container's memory: one that stays within it is ended after those without any."""
-    machine_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+def oom_score(memory_bytes: int, room_bytes: int = 0) -> int:
+    """Returns a score lowered by the container's memory: one that stays within it is ended after those without any.
+
+    ``room_bytes`` is the memory of its group; 0 for the machine's.
+    """
+    machine_bytes = room_bytes or os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return max(OOM_SCORE_LEAST, OOM_SCORE - -(-OOM_SCORE * memory_bytes // machine_bytes))
 
 

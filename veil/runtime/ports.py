@@ -76,6 +76,8 @@ class ContainerSpec:
     """``none`` (loopback only), ``host``, a network namespace's path, or BRIDGE (ContainerFailed where a driver has none)."""
     ports: Sequence[PortMapping] = ()
     """The runtime publishes these ports, with BRIDGE only."""
+    guest: bool = False
+    """True if it is not the machine's owner's, and must not learn what else the machine does."""
     host_pid: bool = False
     """True if it sees the machine's processes, and the machine's own figures."""
     host_ipc: bool = False

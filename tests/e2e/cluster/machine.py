@@ -41,7 +41,8 @@ def _tasks(node: Path) -> dict[str, int]:
     """Those of containerd: each has a cgroup of its name below its node's, where what serves them has one as well."""
     found: dict[str, int] = {}
     for root in cgroup_roots():
-        for file in (root / _cgroup_of(node)).glob("*/cgroup.procs"):
+        groups = [root / _cgroup_of(node) / group for group in ("", "guests", "own")]
+        for file in (file for group in groups for file in group.glob("*/cgroup.procs")):
             try:
                 pids = [int(pid) for pid in file.read_text().split()]
             except OSError:

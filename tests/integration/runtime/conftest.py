@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.runtime import private_dockerd
+from tests.integration.runtime.guests.lender import Lender, lending
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.unpacked import runsc
 from veil.runtime.classes import offered_classes
@@ -37,6 +38,12 @@ async def runtime(connect_containerd: Callable[[], ContainerdRuntime], archive: 
     await one.import_image(BUSYBOX_IMAGE, archive)
     yield one
     await one.close()
+
+
+@pytest.fixture
+async def lender(private: PrivateContainerd, archive: Path, tmp_path: Path) -> AsyncIterator[Lender]:
+    async with lending(private, archive, tmp_path) as lender:
+        yield lender
 
 
 @pytest.fixture

@@ -1,7 +1,8 @@
-"""What a container learns of the machine below it, and what it reads of itself instead."""
+"""What the owner's container learns of the machine below it, and what it reads of itself instead."""
 
 import os
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
@@ -47,32 +48,35 @@ async def test_memory_load_and_processors_are_its_own(
         assert await said(runtime, "ls /proc/pressure") == "", "its own is in its cgroup"
         await runtime.stop("it", grace_s=0)
     await runtime.start("it")
-    assert runtime._own is not None
+    assert runtime._views is not None
     await said(runtime, "true")
-    runtime._own._loads.clear()
-    runtime._own.renew()  # it counts as idle from here on
+    runtime._views._loads.clear()
+    runtime._views.renew()  # it counts as idle from here on
     await runtime.update("it", memory_bytes=96 << 20)
-    runtime._own.renew()
+    runtime._views.renew()
     total, free, available = (await said(runtime, "head -n 3 /proc/meminfo")).split()[1::3]
     assert (total, 0 < int(free) <= int(available) < 98304) == ("98304", True)
 
 
-async def test_a_container_learns_the_size_of_the_machine(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
-    """By system calls, also under a limit: its memory, its load, its processors, and the disk that containers share.
+async def test_sysinfo_has_its_own_memory(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
+    await runtime.create(spec)
+    await runtime.start("it")
+    assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == spec.memory_bytes
 
-    GNU's `nproc`, unlike that of busybox, goes by the variable first.
-    """
+
+async def test_the_owners_monitor_reads_the_machine(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
+    """Without a share its processors are the machine's too. GNU's `nproc`, unlike that of busybox, goes by the variable first."""
     await runtime.create(spec)
     root = Path(f"/proc/{(await runtime.start('it')).pid}/root")
-    assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == psutil.virtual_memory().total
     assert int(await said(runtime, "nproc")) == len(os.sched_getaffinity(0))
     assert await said(runtime, "echo $OMP_NUM_THREADS") == "1\n"
     assert os.statvfs(root).f_blocks * os.statvfs(root).f_frsize >= (await runtime.disk()).total_bytes
-
-
-async def test_a_container_sees_how_long_the_machine_has_rested(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
-    """Programs need this file for times since their start."""
-    await runtime.create(spec)
-    await runtime.start("it")
     idle_s = float(Path("/proc/uptime").read_text().split()[1])
     assert float((await said(runtime, "cat /proc/uptime")).split()[1]) >= idle_s
+    assert set((await said(runtime, "ls /sys/class")).split()) == set(os.listdir("/sys/class"))
+
+
+async def test_with_the_machines_processes_it_has_the_machines_memory(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
+    await runtime.create(replace(spec, host_pid=True))
+    await runtime.start("it")
+    assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == psutil.virtual_memory().total

@@ -379,8 +379,8 @@ async def test_all_containers_together_leave_something_to_the_machine(
     """Those that ask for nothing have no limit of their own."""
     unlimited = {"memory_bytes": 1 << 50, "pids": 1 << 20}
     one = connect_containerd()
-    one._shared_limits = CgroupLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
     await one.start_driver()
+    await one.limit(CgroupLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700), None)
     assert limits(private, "")["cpu"] == "70000"
     try:
         await one.import_image(BUSYBOX_IMAGE, archive)

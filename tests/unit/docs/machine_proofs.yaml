@@ -73,8 +73,8 @@ When the machine's memory runs out:
 "What others wait for (`/proc/pressure`)":
   - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
 System calls that describe the machine:
-  - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_learns_the_size_of_the_machine
+  - tests/integration/runtime/test_containerd_disclosure.py::test_the_owners_monitor_reads_the_machine
 Other files that describe it:
-  - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_sees_how_long_the_machine_has_rested
+  - tests/integration/runtime/test_containerd_disclosure.py::test_the_owners_monitor_reads_the_machine
 Disk and network speed:
   - tests/unit/runtime/containerd/test_spec.py::test_nothing_limits_how_fast_it_reads_and_writes

@@ -1,6 +1,6 @@
 """Tells a program what its container asked for (``resourceFieldRef``): rounded up, in the unit that it names.
 
-Where the container asked for nothing, it is what the machine has, as in Kubernetes.
+Where the container asked for nothing, it is what the machine has, as in Kubernetes. A guest's machine is the share.
 """
 
 import os
@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Mapping
 
 from veil.kube_rules.quantity import parse_bytes, parse_cpu
-from veil.types import Obj
+from veil.types import Figures, Obj
 from veil.wire.needs import ContainerResources
 
 _ASKED = re.compile(r"\$\(((?:limits|requests)\.(cpu|memory|ephemeral-storage)/([^/)]*)/([^/)]*))\)")
@@ -20,20 +20,27 @@ def reference(given: Obj) -> str:
     return f"$({given['resource']}/{unit}/{given.get('containerName', '')})"
 
 
-def asked(values: Iterable[str], own: str, figures: Mapping[str, ContainerResources]) -> dict[str, str]:
+def asked(
+    values: Iterable[str], own: str, figures: Mapping[str, ContainerResources], share: Figures | None = None
+) -> dict[str, str]:
     """Returns the answers to all references in ``values``, by their names. ``own`` is the container that has them.
 
     Raises InvalidInput for a unit that is none.
     """
+    whole = share or Figures(
+        cpu_milli=1000 * len(os.sched_getaffinity(0)),
+        memory_bytes=os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"),
+        disk_bytes=0,
+        gpu_count=0,
+    )
     found = {}
     for name, resource, divisor, container in (match for value in values for match in _ASKED.findall(value)):
         known = figures.get(container or own, ContainerResources())
         if resource == "cpu":
-            amount, unit = known.cpu_milli or 1000 * len(os.sched_getaffinity(0)), parse_cpu(divisor)
+            amount, unit = known.cpu_milli or whole.cpu_milli, parse_cpu(divisor)
         elif resource == "memory":
-            machines = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-            amount, unit = known.memory_bytes or machines, parse_bytes(divisor)
+            amount, unit = known.memory_bytes or whole.memory_bytes, parse_bytes(divisor)
         else:
-            amount, unit = known.disk_bytes, parse_bytes(divisor)
+            amount, unit = known.disk_bytes or whole.disk_bytes, parse_bytes(divisor)
         found[name] = str(-(-amount // max(1, unit)))
     return found

@@ -37,7 +37,7 @@ from veil.runtime.images.credentials import Logins
 from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.isolation import MAX_HOSTNAME_CHARS, VISIBLE_GPUS
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec, Mount
-from veil.types import Secret
+from veil.types import Figures, Secret
 from veil.wire.names import is_dotted, is_label
 from veil.wire.needs import ContainerResources
 
@@ -171,6 +171,8 @@ class Surroundings:
     classes: RuntimeClasses = RUNC_ALONE
     nfs: Callable[[str], Path | None] = lambda export: None
     """Returns where the node has mounted an NFS export, or None."""
+    share: Figures | None = None
+    """What stands for the machine if the Instance is a guest of a node with a share."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -354,7 +356,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     limits = shared.limits.get(name, shared.init_limits)
     sidecar = shared.sidecars.index(name) + 1 if name in shared.sidecars else 0
     digest = _digest(container, limits, shared)
-    variables = {"HOSTNAME": hostname, **_number(desired), **_environment(desired, container, node, hostname)}
+    variables = {"HOSTNAME": hostname, **_number(desired), **_environment(desired, container, shared.surroundings, hostname)}
     spec = ContainerSpec(
         id=container_id(desired.key, name),
         image=str(container["image"]),
@@ -366,6 +368,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         cpu_milli=limits.cpu_milli,
         memory_bytes=limits.memory_bytes,
         pids=PIDS_MAX,
+        guest=not desired.own,
         network="host" if desired.spec.get("hostNetwork") else "none" if network is None else network.asked,
         ports=network.published if network is not None else (),
         host_pid=bool(desired.spec.get("hostPID", False)),
@@ -416,15 +419,17 @@ def _number(desired: DesiredInstance) -> dict[str, str]:
     return {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends and not desired.spec.get("once") else {}
 
 
-def _environment(desired: DesiredInstance, container: Mapping[str, Any], node: str, hostname: str) -> dict[str, str]:
+def _environment(
+    desired: DesiredInstance, container: Mapping[str, Any], surroundings: Surroundings, hostname: str
+) -> dict[str, str]:
     """The template's variables; the three of Veil's own cannot be replaced by it."""
     key = desired.key
     own = {
-        "VEIL_NODE": node,
+        "VEIL_NODE": surroundings.node,
         "VEIL_INSTANCE": instance_name(desired.workload, key.generation, key.replica),
         "VEIL_NAMESPACE": desired.namespace,
     }
     given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
-    figures = asked((value for _, value in given), str(container["name"]), desired.resources.containers)
+    figures = asked((value for _, value in given), str(container["name"]), desired.resources.containers, surroundings.share)
     named = {"metadata.name": desired.workload} if "hostname" in desired.spec else {}
     return environment(given, {"HOSTNAME": hostname, **named, **addresses.FIELDS, **figures, **own}) | own

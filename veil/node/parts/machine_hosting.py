@@ -55,6 +55,8 @@ from veil.wire.site_rules import SiteRefusal
 
 log = logging.getLogger(__name__)
 
+SHARE_PERIOD_S = 1.0
+
 
 def _slot_node(base: Foundation, state: ClusterState, circles: Circles, is_off_duty: Callable[[], bool]) -> SlotNode:
     access = state.view.access
@@ -85,6 +87,7 @@ class MachineHosting:
         self._pressures, self._gpus = pressure.Pressures(runtime, base.clock), gpus.Gpus(runtime)
         self._own_use = own_use.OwnUse(daemon_socket(settings))
         self._limits, self._owns = LimitReadings(), state.viewpoint.owns
+        self._limited_share = base.lending.share
         self._claims = DataDirectories(directory / CLAIMS, base.clock)
         consent = Consent(
             network=settings.host_network == "yes",
@@ -116,6 +119,7 @@ class MachineHosting:
                 gpus=self._gpus,
                 consent=consent,
                 classes=base.classes,
+                share=lambda: base.lending.share,
                 datasets=self._datasets.guard,
             ),
             on_gone=lambda key: self.slots.gone(key),
@@ -183,6 +187,7 @@ class MachineHosting:
             Periodic("guests' claims", self.volumes.guest_claims.sync, guest_claims.PERIOD_S),
             Periodic("GPUs", self._gpus.sync, gpus.PERIOD_S),
             Periodic("own memory", self._sync_own_use, own_use.PERIOD_S),
+            Periodic("limits of the share", self._follow_share, SHARE_PERIOD_S),
             Periodic("datasets", self._sync_datasets, site.PERIOD_S),
             Periodic("folders of datasets", self._datasets.look_at_folders, site.PERIOD_S),
         ]
@@ -191,6 +196,8 @@ class MachineHosting:
         if refuses_strangers(self._base.settings, self._runtime):
             log.warning("without user namespaces this node accepts only its operator's workloads: see `veil doctor`")
         await self._datasets.sync()  # first: without rules the agent would stop what runs on datasets
+        if isinstance(self._runtime, ContainerdRuntime):
+            await self._leave_room(self._runtime)
         await self.agent.start()
 
     async def close(self) -> None:
@@ -209,8 +216,16 @@ class MachineHosting:
         if isinstance(self._runtime, ContainerdRuntime):
             await self._keep_limits(self._runtime)
 
+    async def _follow_share(self) -> None:
+        if isinstance(self._runtime, ContainerdRuntime) and self._base.lending.share != self._limited_share:
+            await self._leave_room(self._runtime)
+
+    async def _leave_room(self, runtime: ContainerdRuntime) -> list[str]:
+        share = self._limited_share = self._base.lending.share
+        return await leave_room(self._base.settings, runtime, self._own_use.memory_bytes, self.capacity.promised_cpu_milli, share)
+
     async def _keep_limits(self, runtime: ContainerdRuntime) -> None:
-        shared = await leave_room(self._base.settings, runtime, self._own_use.memory_bytes, self.capacity.promised_cpu_milli)
+        shared = await self._leave_room(runtime)
         serving = await asyncio.to_thread(self.services.keep_limits) if self.services is not None else []
         each = {f"container {id}": names for id, names in (await runtime.missing_limits()).items()}
         self._limits.note({"all containers together": shared, "the process that serves instances": serving, **each})

@@ -35,10 +35,11 @@ from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
 from veil.runtime.containerd.images.volume_files import fill, is_new
 from veil.runtime.containerd.isolation.apparmor import load_profile, with_todays_profile
-from veil.runtime.containerd.isolation.limits import SharedWeight, files_limit, limit_cpu
-from veil.runtime.containerd.isolation.proc_files import OwnMachines
+from veil.runtime.containerd.isolation.groups import ContainerGroups
+from veil.runtime.containerd.isolation.limits import files_limit, limit_cpu
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
+from veil.runtime.containerd.isolation.views import Views, needs_covers
 from veil.runtime.containerd.memory_kills import has_memory_kills
 from veil.runtime.containerd.records import (
     CHAIN,
@@ -69,7 +70,7 @@ from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.images.registries import Registries
 from veil.runtime.isolation import cpu_shares
 from veil.runtime.locks import Locks
-from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
+from veil.runtime.machine.cgroups import CgroupLimits, missing_limits
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.netns import set_up_network_of, tcp_socket_of
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, DiskSpace, ExecResult, ExecSession, RuntimeEvent, Stats
@@ -90,8 +91,8 @@ _RETRY_S = 0.05
 class Confinement:
     """How the driver keeps new containers from the machine, beyond what runc does for each."""
 
-    shared_limits: CgroupLimits | None = None
-    """What all containers may use at once; None for no limit."""
+    groups: bool = False
+    """True if guests' containers and the owner's live in two cgroups, which :meth:`ContainerdRuntime.limit` divides."""
     user_namespaces: bool = False
     """True if each gets a user namespace where this machine can give one."""
     own_profile: bool = False
@@ -129,7 +130,8 @@ class ContainerdRuntime:
         self._image_max_bytes = image_max_bytes
         self.guests_image_bytes: Callable[[], int | None] = lambda: None
         """Returns how large an image of a caller that is not trusted may be, where that has a limit; the node sets it."""
-        self._own = OwnMachines(socket.parent / "veil-own" / namespace, cgroup_parent) if confinement.own_machines else None
+        self._groups = ContainerGroups(cgroup_parent, apart=confinement.groups)
+        self._views = Views(socket, namespace, self._groups) if confinement.own_machines else None
         self._renewing: asyncio.Task[None] | None = None
         self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
         self._mounts = socket.parent / "veil-mounts" / namespace
@@ -141,8 +143,7 @@ class ContainerdRuntime:
         self._snapshotter = snapshotter
         self._runc_root = runc_root
         self._cgroup_parent = cgroup_parent
-        self._shared_limits = confinement.shared_limits
-        self.weight = SharedWeight(cgroup_parent)
+        self.weight = self._groups.weight
         """What all containers weigh together; the node sets it."""
         self._locks, self._filling = Locks(), asyncio.Lock()
         self._ready: dict[str, tuple[Any, dict[str, int]]] = {}
@@ -161,8 +162,6 @@ class ContainerdRuntime:
         except TimeoutError:
             await self._connection.close()
             raise unreachable(self._socket) from None
-        if self._shared_limits is not None:
-            await asyncio.to_thread(set_limits, self._cgroup_parent, self._shared_limits)
         with contextlib.suppress(AlreadyExists):
             await self._call(
                 "namespaces", "Create", namespace=message("containerd.services.namespaces.v1.Namespace")(name=self._namespace)
@@ -172,8 +171,9 @@ class ContainerdRuntime:
             await asyncio.to_thread(load_profile)
         if self._user_namespaces:
             self._user_namespaces = await self._try_user_namespaces()
-        if self._own is not None:
-            self._renewing = asyncio.create_task(kept_up("updating the containers' /proc files", self._own.keep_up))
+        if self._views is not None:
+            await asyncio.to_thread(self._views.open)
+            self._renewing = asyncio.create_task(kept_up("updating the containers' /proc files", self._views.keep_up))
 
     @property
     def has_user_namespaces(self) -> bool:
@@ -193,6 +193,8 @@ class ContainerdRuntime:
         if self._renewing is not None:
             self._renewing.cancel()
             await asyncio.gather(self._renewing, return_exceptions=True)
+        if self._views is not None:
+            await asyncio.to_thread(self._views.close)
         await self._connection.close()
 
     async def version(self) -> str:
@@ -267,8 +269,8 @@ class ContainerdRuntime:
             self._ready.pop(id, None)
             await self._remove_task(id)
             await asyncio.to_thread(clear, self._mounts / id)
-            if self._own is not None:
-                await asyncio.to_thread(self._own.forget, id)
+            if self._views is not None:
+                await asyncio.to_thread(self._views.forget, id)
             await self._snapshots.remove(id)
             with contextlib.suppress(NotFound):
                 await self._call("containers", "Delete", id=id)
@@ -316,18 +318,25 @@ class ContainerdRuntime:
             changed = resources(cpu_milli, memory_bytes, pids)
             if await self._tasks.get(id) is not None:
                 await self._tasks.update(id, changed)
-                if self._own is not None:
-                    self._own.note_new_limits(id)
+                if self._views is not None:
+                    self._views.note_new_limits(id)
             if cpu_milli:
                 await self._set_labels(record, {CPU_MILLI: str(cpu_milli)})
-                if self._own is not None:
-                    await asyncio.to_thread(self._own.set_processors, id, cpu_milli)
+                if self._views is not None:
+                    await asyncio.to_thread(self._views.set_processors, id, cpu_milli)
             spec = json.loads(record.spec.value)
             limits = {**spec["linux"]["resources"], **changed}
             if cpu_milli:  # the label has it
                 del limits["cpu"]
             spec["linux"]["resources"] = limits
             await self._update_record("spec", id=id, spec=spec_any(spec))
+
+    async def limit(self, whole: CgroupLimits, share: CgroupLimits | None, *, notice: bool = False) -> Sequence[str]:
+        """Limits all containers and the guests among them, as :meth:`ContainerGroups.limit` says, and shows them their sizes."""
+        missing = await asyncio.to_thread(self._groups.limit, whole, share, notice=notice)
+        if self._views is not None:
+            await asyncio.to_thread(self._views.follow_groups)
+        return missing
 
     async def missing_limits(self) -> dict[str, Sequence[str]]:
         """Returns the names of the limits that the kernel does not hold, by the id of each running container that lacks one."""
@@ -352,7 +361,7 @@ class ContainerdRuntime:
 
     def _view(self, record: Any, task: Task | None) -> Container:
         seen = view(record, task)
-        was_killed = seen.exit_code and has_memory_kills(f"{self._cgroup_parent}/{seen.id}")
+        was_killed = seen.exit_code and has_memory_kills(self._groups.find(seen.id))
         return replace(seen, out_of_memory=True) if was_killed else seen
 
     async def _make(self, spec: ContainerSpec) -> Container:
@@ -361,10 +370,10 @@ class ContainerdRuntime:
             spec = replace(spec, memory_bytes=spec.memory_bytes + runs.overhead_bytes)
         image = await self._images.get(spec.image)
         user = await self._user(spec, image)
-        runtime = runtime_spec(spec, image.config, user, f"{self._cgroup_parent}/{spec.id}")
+        runtime = runtime_spec(spec, image.config, user, f"{self._groups.group_of(spec)}/{spec.id}", self._groups.room_of(spec))
         runtime["process"]["rlimits"] += self._rlimits
-        if self._own is not None and not runs.own_kernel and not spec.host_pid:
-            runtime["mounts"] += self._own.mounts(spec.id)
+        if self._views is not None and not runs.own_kernel and not spec.host_pid:
+            runtime = self._views.add_to(runtime, spec, is_runc=runs.is_runc)
         if self._user_namespaces and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
             runtime = inside(runtime, self._mounts / spec.id)
         empty = ",".join(key for key, value in spec.labels.items() if not value)
@@ -412,8 +421,9 @@ class ContainerdRuntime:
         """Start a task that is made. The record says so first: what was started must never look as if it had not been."""
         try:
             await self._set_labels(record, {STARTED: repr(time.time())})
-            with self.weight.starting():
-                await self._limit_cpu(record)
+            cgroup, _ = limits_of(record)
+            with self._groups.starting(cgroup):
+                await self._limit_cpu(record, cgroup)
                 pid = await self._tasks.start(record.id)
         except VeilError as error:
             if _is_unanswered(error):  # the next start uses this task: killing it would look like the end of a run
@@ -421,10 +431,10 @@ class ContainerdRuntime:
             raise
         return view(record, Task(id=record.id, state=ContainerState.RUNNING, pid=pid, exit_code=0, finished_s=0.0))
 
-    async def _limit_cpu(self, record: Any) -> None:
+    async def _limit_cpu(self, record: Any, cgroup: str) -> None:
         """A record without the label has its quota, if any, in the specification: so did the first releases."""
         if label := record.labels.get(CPU_MILLI, ""):
-            cgroup, cpu_milli = f"{self._cgroup_parent}/{record.id}", int(label)
+            cpu_milli = int(label)
             if not await asyncio.to_thread(limit_cpu, cgroup, cpu_milli):
                 await self._tasks.update(record.id, resources(cpu_milli, 0, 0) or {"cpu": {"shares": cpu_shares(0)}})
 
@@ -495,7 +505,7 @@ class ContainerdRuntime:
                 await self._end(id, signal.SIGKILL, KILL_DEADLINE_S)
                 with contextlib.suppress(NotFound):
                     await self._delete_task(id)
-        await asyncio.to_thread(bury, self._socket, self._namespace, id, f"{self._cgroup_parent}/{id}")
+        await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
 
     async def _create_task(self, record: Any, mounts: Any) -> None:
         """A task whose shim was killed is not found and yet exists until containerd has cleaned up after it.
@@ -506,7 +516,7 @@ class ContainerdRuntime:
         try:
             await self._create_task_cleanly(record, mounts, logs)
         except BundleLeft as left:
-            await asyncio.to_thread(bury, self._socket, self._namespace, id, f"{self._cgroup_parent}/{id}")
+            await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
             await asyncio.to_thread(remove_bundle, left.bundle, self._namespace, id)
             await self._create_task_cleanly(record, mounts, logs)
 
@@ -515,10 +525,13 @@ class ContainerdRuntime:
         root = await asyncio.to_thread(self._lay, record, spec, mounts, logs)
         try:
             async for attempt in _while_cleaning_up():
-                with attempt, self.weight.starting():
+                with attempt, self._groups.starting(spec["linux"]["cgroupsPath"]):
                     pid = await self._tasks.create(record.id, root, *logs, with_owner(record.runtime, root_outside(spec)))
         finally:
             await asyncio.to_thread(clear, self._mounts / record.id)
+        if needs_covers(spec):
+            assert self._views is not None, "only a driver with views starts a guest that was made with one"
+            await asyncio.to_thread(self._views.cover, record.id, spec, pid)
         if self._runs(record).is_gvisor and {"type": "network"} in spec["linux"]["namespaces"]:
             await asyncio.to_thread(set_up_network_of, pid)
 
@@ -527,8 +540,8 @@ class ContainerdRuntime:
         _touch(record.id, logs)
         if layer := record.labels.get(LAYER, ""):
             mounts = with_layer_in(Path(layer), mounts)
-        if self._own is not None:
-            self._own.lay(record.id, spec, int(record.labels.get(CPU_MILLI, "") or 0))
+        if self._views is not None:
+            self._views.lay(spec, int(record.labels.get(CPU_MILLI, "") or 0))
         return laid(spec, mounts)
 
     async def _delete_task(self, id: str) -> None:

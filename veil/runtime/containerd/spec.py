@@ -28,6 +28,7 @@ from veil.runtime.isolation import (
     cpu_shares,
     oom_score,
 )
+from veil.runtime.machine.cgroups import UNLIMITED, CgroupLimits
 from veil.runtime.ports import ContainerSpec, Mount
 
 _MASKED = (
@@ -52,6 +53,8 @@ _THREADS = "OMP_NUM_THREADS"
 _DEVICES = ((1, 3), (1, 5), (1, 7), (1, 8), (1, 9), (5, 0), (5, 1), (5, 2))
 """null, zero, full, random, urandom, tty, console, ptmx."""
 _PTY_MAJOR = 136
+_INODE_BYTES = 1024
+"""About what an empty file in memory costs its container."""
 
 _OWN_MOUNTS = ("/", "/dev", "/proc", "/run", "/sys")
 
@@ -65,10 +68,12 @@ class User:
     additional_gids: tuple[int, ...] = ()
 
 
-def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgroup: str) -> dict[str, Any]:
+def runtime_spec(
+    spec: ContainerSpec, image: Mapping[str, Any], user: User, cgroup: str, room: CgroupLimits = UNLIMITED
+) -> dict[str, Any]:
     """Returns ``config.json`` for runc, without the CPU quota.
 
-    ``image`` is the image config's ``config``, ``cgroup`` an absolute path.
+    ``image`` is the image config's ``config``, ``cgroup`` an absolute path, ``room`` the size of the container's group.
 
     Raises ContainerFailed when there is nothing to run or the network is of an unknown kind.
     """
@@ -76,18 +81,21 @@ def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgro
     shared = {"pid": spec.host_pid, "ipc": spec.host_ipc}
     namespaces = [{"type": kind} for kind in ("pid", "ipc", "mount", "uts", "cgroup") if not shared.get(kind)] + _network(spec)
     masked = [name for name in _MASKED if not (spec.host_pid and name in _FIGURES)]
+    mounts = [
+        *(_MACHINES_SHM if spec.host_ipc and one["destination"] == _SHM else one for one in _MOUNTS),
+        *((_RUN,) if spec.read_only_root else ()),
+        *(NAME_FILES if host else ()),
+        *_image_volumes(image, spec, user.uid, user.gid),
+        *map(_bind, spec.all_mounts),
+    ]
+    if spec.guest and (memory_bytes := spec.memory_bytes or room.memory_bytes):
+        mounts = [_sized(mount, memory_bytes) if mount["type"] == "tmpfs" else mount for mount in mounts]
     return {
         "ociVersion": "1.0.2",
-        "process": _process(spec, image, user),
+        "process": _process(spec, image, user, room),
         "root": {"path": "rootfs", "readonly": spec.read_only_root},
         "hostname": (spec.hostname or spec.id)[:MAX_HOSTNAME_CHARS],
-        "mounts": [
-            *(_MACHINES_SHM if spec.host_ipc and one["destination"] == _SHM else one for one in _MOUNTS),
-            *((_RUN,) if spec.read_only_root else ()),
-            *(_NAME_FILES if host else ()),
-            *_image_volumes(image, spec, user.uid, user.gid),
-            *map(_bind, spec.all_mounts),
-        ],
+        "mounts": mounts,
         "linux": {
             "cgroupsPath": cgroup,
             "namespaces": namespaces,
@@ -102,6 +110,13 @@ def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgro
             "readonlyPaths": [f"/proc/{name}" for name in _READ_ONLY],
         },
     }
+
+
+def _sized(tmpfs: Mapping[str, Any], memory_bytes: int) -> dict[str, Any]:
+    """Gives a tmpfs a size and a number of files, for which the kernel would take half of the machine's memory."""
+    options = [*tmpfs["options"], f"nr_inodes={memory_bytes // _INODE_BYTES}"]
+    has_size = any(option.startswith("size=") for option in options)
+    return {**tmpfs, "options": options if has_size else [*options, f"size={memory_bytes}"]}
 
 
 def _network(spec: ContainerSpec) -> list[dict[str, str]]:
@@ -126,7 +141,7 @@ def resources(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, Any]:
     return limits
 
 
-def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User) -> dict[str, Any]:
+def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User, room: CgroupLimits) -> dict[str, Any]:
     entrypoint = list(spec.command or image.get("Entrypoint") or [])
     # a new command makes the image's arguments meaningless (as in Kubernetes)
     arguments = list(spec.args or ([] if spec.command else image.get("Cmd") or []))
@@ -137,11 +152,11 @@ def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User) -> dict[
         "terminal": False,
         "user": {"uid": user.uid, "gid": user.gid, "additionalGids": list(user.additional_gids)},
         "args": entrypoint + arguments,
-        "env": _environment([_DEFAULT_PATH, *_threads(spec.cpu_milli), *(image.get("Env") or [])], spec.env),
+        "env": _environment([_DEFAULT_PATH, *_threads(spec.cpu_milli or room.cpu_milli), *(image.get("Env") or [])], spec.env),
         "cwd": spec.workdir or image.get("WorkingDir") or "/",
         "noNewPrivileges": True,
         "apparmorProfile": apparmor_profile(),
-        "oomScoreAdj": oom_score(spec.memory_bytes),
+        "oomScoreAdj": oom_score(spec.memory_bytes, room.memory_bytes),
         "rlimits": [{"type": "RLIMIT_CORE", "hard": 0, "soft": 0}],
         "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), capabilities),
     }
@@ -209,7 +224,7 @@ _MOUNTS = (
 _MACHINES_SHM = _mount(_SHM, "bind", _SHM, "rbind", "rprivate", "nosuid", "noexec", "nodev")
 _RUN = _mount("/run", "tmpfs", "tmpfs", "nosuid", "strictatime", "mode=755", "size=65536k")
 """Only where the root cannot be written: what an image has in /run is its programs' own."""
-_NAME_FILES = tuple(_mount(path, "bind", path, "rbind", "ro") for path in ("/etc/resolv.conf", "/etc/hosts"))
+NAME_FILES = tuple(_mount(path, "bind", path, "rbind", "ro") for path in ("/etc/resolv.conf", "/etc/hosts"))
 """With the host's network a container resolves names as the host does."""
 
 

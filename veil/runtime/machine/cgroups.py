@@ -7,6 +7,8 @@ Source: the kernel's admin-guide/cgroup-v2 and admin-guide/cgroup-v1/memory.
 
 import functools
 import logging
+import os
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -20,6 +22,9 @@ SWAPS = Path("/proc/swaps")
 _MEMORY = {"memory.max": ("memory.current", ""), "memory.limit_in_bytes": ("memory.usage_in_bytes", "total_")}
 """For the limit's file in v2 and v1: the file of what is in use, and the prefix of the sums in ``memory.stat``."""
 
+_NO_LIMIT = 1 << 60
+"""cgroup v1 has a larger number for no limit of memory."""
+
 roots = functools.cache(cgroup_roots)
 """The cgroup hierarchies are looked for once: they stay where they are, and the search costs more with each container."""
 
@@ -31,6 +36,9 @@ class CgroupLimits:
     memory_bytes: int
     pids: int
     cpu_milli: int = 0
+
+
+UNLIMITED = CgroupLimits(memory_bytes=0, pids=0)
 
 
 def set_limits(cgroup: str, limits: CgroupLimits) -> None:
@@ -58,6 +66,40 @@ def set_limits(cgroup: str, limits: CgroupLimits) -> None:
         if _number(directory / "memory.swappiness"):  # v1: only new cgroups inherit it
             for path in (directory / "memory.swappiness", *directory.glob("*/memory.swappiness")):
                 _write(path, 0)
+
+
+def set_cpu_quota(cgroup: str, cpu_milli: int) -> None:
+    """Changes the quota of a cgroup that :func:`set_limits` has made; 0 for none."""
+    quota_us = cpu_quota_us(cpu_milli) if cpu_milli else 0
+    write_first(cgroup, {"cpu.max": quota_us or "max", "cpu.cfs_quota_us": quota_us or -1})
+
+
+def write_first(cgroup: str, values: Mapping[str, object]) -> None:
+    """Writes the first of these files that the cgroup has in any hierarchy."""
+    for root in roots():
+        for name, value in values.items():
+            if os.path.exists(path := f"{root}/{cgroup}/{name}"):
+                _write(Path(path), value)
+                return
+
+
+def limits_below(cgroup: str) -> list[CgroupLimits]:
+    """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota counts without one too."""
+
+    def numbers(*names: str) -> dict[str, int]:
+        tops = [top for root in roots() for name in names if (top := root / cgroup.lstrip("/") / name).exists()]
+        below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if child.is_dir()}
+        return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
+
+    running, memory, quotas = numbers("pids.current"), numbers(*_MEMORY), numbers("cpu.max", "cpu.cfs_quota_us")
+    return [
+        CgroupLimits(
+            memory_bytes=memory.get(child, 0) if child in running else 0,
+            pids=0,
+            cpu_milli=quotas.get(child, 0) * 1000 // CPU_PERIOD_US,
+        )
+        for child in running | quotas
+    ]
 
 
 def move_into(cgroup: str, pid: int) -> None:

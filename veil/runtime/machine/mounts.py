@@ -10,9 +10,13 @@ from veil.runtime.machine import libc
 log = logging.getLogger(__name__)
 
 _MNT_DETACH = 2
+_MS_RDONLY = 1
 _MS_NOSUID = 2
 _MS_NODEV = 4
+_MS_NOEXEC = 8
+_MS_REMOUNT = 32
 _MS_BIND = 4096
+_MS_PRIVATE = 1 << 18
 
 
 def mounts() -> list[tuple[Path, str]]:
@@ -66,6 +70,17 @@ def mount_tmpfs(point: Path, size_bytes: int) -> None:
 def bind(source: Path, point: Path) -> None:
     """Mounts ``source`` at ``point`` as well, which exists. Raises OSError."""
     libc.call("mount", bytes(source), bytes(point), None, _MS_BIND, None, about=point)
+
+
+def bind_read_only(source: Path, point: Path) -> None:
+    """Mounts ``source`` at ``point`` for reading its plain files alone. Raises OSError."""
+    bind(source, point)
+    mount(point, "none", "", _MS_REMOUNT | _MS_BIND | _MS_RDONLY | _MS_NOSUID | _MS_NODEV | _MS_NOEXEC)
+
+
+def make_private(point: Path) -> None:
+    """Keeps what is mounted below ``point`` or below a copy of it from appearing in the others. Raises OSError."""
+    mount(point, "none", "", _MS_PRIVATE)
 
 
 def mount(point: Path, kind: str, options: str, flags: int = 0) -> None:

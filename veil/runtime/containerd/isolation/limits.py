@@ -7,11 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from veil.runtime.isolation import CPU_PERIOD_US, cpu_quota_us, cpu_shares
-from veil.runtime.machine.cgroups import roots
+from veil.runtime.machine.cgroups import roots, write_first
 from veil.runtime.sockets import listener
 
 _WEIGHTS = {"cpu.weight": 100, "cpu.shares": 1024}
 """The weight of an ordinary program, by the file that has it in cgroup v2 and v1."""
+
+_SHARES_MAX = 1 << 18
 
 FILES_MAX = 1 << 20
 """A container's process may open as many files as containerd's own, up to this. Services of today may have a billion, and
@@ -74,6 +76,17 @@ class SharedWeight:
         return False
 
 
+def set_weight(cgroup: str, cpu_milli: int) -> None:
+    """Gives a cgroup the weight of a container with ``cpu_milli``."""
+    shares = min(cpu_shares(cpu_milli), _SHARES_MAX)
+    write_first(cgroup, {"cpu.weight": _weight(shares), "cpu.shares": shares})
+
+
+def _weight(shares: int) -> int:
+    """Converts a weight of cgroup v1 to v2, as runc does."""
+    return 1 + (shares - 2) * 9999 // (_SHARES_MAX - 2)
+
+
 def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
     """Give what is in ``cgroup`` (an absolute cgroup path) its weight and, unless ``cpu_milli`` is 0, its quota. Blocks.
 
@@ -84,7 +97,7 @@ def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
     False when it cannot be done from here: another mount namespace, for one. ``runc update`` does the same for 30 ms of CPU.
     """
     shares, quota_us = cpu_shares(cpu_milli), cpu_quota_us(cpu_milli)
-    version_2 = {"cpu.weight": 1 + (shares - 2) * 9999 // 262142, "cpu.max": f"{quota_us} {CPU_PERIOD_US}"}
+    version_2 = {"cpu.weight": _weight(shares), "cpu.max": f"{quota_us} {CPU_PERIOD_US}"}
     version_1 = {"cpu.shares": shares, "cpu.cfs_period_us": CPU_PERIOD_US, "cpu.cfs_quota_us": quota_us}
     for directory in (root / cgroup.lstrip("/") for root in roots()):
         for files in (version_2, version_1):

@@ -1,27 +1,19 @@
-"""Shows a container its own memory, load and processors as the machine's, because programs size themselves by what they read.
+"""Reads a container's memory and load from its cgroup, and renders them as the kernel does the machine's.
 
-The kernel has these files for the whole machine alone. So a container finds others in their place, which are written anew as
-often as the kernel counts the load. One without a limit of memory shares that of all containers, or the machine's.
-Source: proc(5); the kernel's documentation of both versions of cgroups.
+A container without a limit of memory has the size of its group, or of the machine. Its use is always its own.
+Source: proc(5), sysinfo(2); the kernel's documentation of both versions of cgroups.
 """
 
-import asyncio
 import functools
-import logging
 import math
 import os
-import shutil
+import re
+import struct
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
-
-from veil.runtime.machine.leftovers import cgroup_roots
-
-log = logging.getLogger(__name__)
-
-PERIOD_S = 5.0
 
 PLACES = {
     "meminfo": "/proc/meminfo",
@@ -30,9 +22,9 @@ PLACES = {
     "stat": "/proc/stat",
     "online": "/sys/devices/system/cpu/online",
 }
-"""A container finds the files at these places, by name. What else tells of the machine stays: docs/concepts/your-machine.md."""
+"""A container finds the files at these places, by name."""
 
-_OPTIONS = ("bind", "ro", "nosuid", "nodev", "noexec")
+OPTIONS = ("bind", "ro", "nosuid", "nodev", "noexec")
 
 _UNLIMITED_BYTES = 1 << 60
 """cgroup v1 has a number of that size for no limit, v2 a word."""
@@ -43,7 +35,9 @@ _SHOWN = 0.005
 
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
-_roots = functools.cache(cgroup_roots)
+_SYSINFO = struct.Struct("3Q6QH2QI4x")
+"""``struct sysinfo`` after its first field, the uptime."""
+_LOAD_SCALE = 1 << 16
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,97 +75,34 @@ class Load:
         return Load(averages=averages, cpu_s=cpu_s, kernel_s=kernel_s, at_s=at_s)
 
 
-class OwnMachines:
-    """Writes the files of all containers, a directory for each in ``home``.
+def of_processors(count: int) -> dict[str, str | bytes]:
+    """Returns the files that show ``count`` processors, by name."""
+    return {
+        "cpuinfo": cpuinfo(_machines("cpuinfo"), count),
+        "online": _machines("online") if count >= processors(0) else cpu_list(count),
+        "affinity": ((1 << count) - 1).to_bytes(-(-count // 64) * 8, "little"),
+    }
 
-    Their cgroups are below ``parent``. Every method blocks.
-    """
 
-    def __init__(self, home: Path, parent: str) -> None:
-        self._home = home
-        self._parent = parent
-        self._loads: dict[str, Load] = {}
-        self._resized: set[str] = set()
+def of_use(memory: Memory, load: Load, tasks: int, count: int) -> dict[str, str | bytes]:
+    """Returns the files that show what a container uses, by name."""
+    loads = (int(average * _LOAD_SCALE) for average in load.averages)
+    free = max(0, memory.limit - memory.used)
+    return {
+        "meminfo": meminfo(memory, _machines("meminfo")),
+        "loadavg": loadavg(load, tasks),
+        "stat": stat(load, tasks, count),
+        "sysinfo": _SYSINFO.pack(*loads, memory.limit, free, memory.shared, 0, 0, 0, min(tasks, 0xFFFF), 0, 0, 1),
+    }
 
-    async def keep_up(self) -> None:
-        """Renews the files again and again; never ends by itself."""
-        while True:
-            await asyncio.to_thread(self.renew)
-            await asyncio.sleep(PERIOD_S)
 
-    def mounts(self, id: str) -> list[dict[str, Any]]:
-        """Returns the mounts of a container's files, for its specification."""
-        return [
-            {"destination": place, "type": "bind", "source": str(self._home / id / name), "options": list(_OPTIONS)}
-            for name, place in PLACES.items()
-            if Path(place).exists()
-        ]
-
-    def lay(self, id: str, spec: Mapping[str, Any], cpu_milli: int) -> None:
-        """Writes a container's files before it is made from ``spec``, which may be one without such files. Raises OSError."""
-        if not any(is_own(mount) for mount in spec["mounts"]):
-            return
-        memory_bytes = spec["linux"]["resources"].get("memory", {}).get("limit", 0)
-        (self._home / id).mkdir(parents=True, exist_ok=True)
-        memory = Memory(limit=memory_bytes) if memory_bytes else memory_of(_roots(), self._parent)
-        self._write(id, "meminfo", meminfo(memory))
-        self._write(id, "loadavg", loadavg(Load(cpu_s=0.0, at_s=0.0), 1))
-        self.set_processors(id, cpu_milli)
-
-    def set_processors(self, id: str, cpu_milli: int) -> None:
-        """Writes the files that show processors, also for a container that runs; 0 for no limit. Raises OSError."""
-        count = processors(cpu_milli)
-        self._write(id, "cpuinfo", cpuinfo(_machines("cpuinfo"), count))
-        self._write(id, "stat", stat(Load(cpu_s=0.0, at_s=0.0), 1, count))
-        self._write(id, "online", _machines("online") if count >= processors(0) else f"0-{count - 1}\n" if count > 1 else "0\n")
-
-    def note_new_limits(self, id: str) -> None:
-        """Has the next renewal write a container's files, even if it is idle."""
-        self._resized.add(id)
-
-    def renew(self) -> None:
-        """Writes what has changed since, for all containers that run. One that did nothing has changed nothing."""
-        names = [path.name for path in self._home.iterdir()] if self._home.is_dir() else []
-        self._loads = {id: load for id, load in self._loads.items() if id in names}
-        machine = Path("/proc/meminfo").read_text()
-        for id in names:
-            try:
-                self._renew(id, machine)
-            except OSError as error:  # its cgroup or its files are being removed, mostly
-                log.debug("%s: %s", id, error)
-
-    def _renew(self, id: str, machine: str) -> None:
-        group, now_s = f"{self._parent}/{id}", time.monotonic()
-        if (used := used_cpu_s(_roots(), group)) is None:
-            self._loads.pop(id, None)
-            return
-        before, (cpu_s, kernel_s) = self._loads.get(id), used
-        load = self._loads[id] = (before or Load(cpu_s=cpu_s, at_s=now_s)).later(cpu_s, now_s, kernel_s)
-        if before is None or not before.is_idle or before.cpu_s != cpu_s or id in self._resized:
-            self._resized.discard(id)
-            tasks = _tasks(_roots(), group)
-            self._write(id, "loadavg", loadavg(load, tasks), new=False)
-            self._write(id, "meminfo", meminfo(memory_of(_roots(), group), machine), new=False)
-            if (file := self._home / id / "stat").exists():  # not of a container of before there was one
-                self._write(id, "stat", stat(load, tasks, file.read_text().count("\ncpu")), new=False)
-
-    def forget(self, id: str) -> None:
-        """Removes a container's files. Nothing there = done."""
-        self._resized.discard(id)
-        shutil.rmtree(self._home / id, ignore_errors=True)
-
-    def _write(self, id: str, name: str, text: str, *, new: bool = True) -> None:
-        """Writes a file in place: a container has the file itself mounted."""
-        file = os.open(self._home / id / name, os.O_WRONLY | os.O_CLOEXEC | (os.O_CREAT if new else 0), 0o444)
-        try:
-            os.truncate(file, os.pwrite(file, text.encode(), 0))
-        finally:
-            os.close(file)
+def cpu_list(count: int) -> str:
+    return f"0-{count - 1}\n" if count > 1 else "0\n"
 
 
 def is_own(mount: Mapping[str, Any]) -> bool:
-    """True if this mount of a specification is one of these files."""
-    return mount["type"] == "bind" and mount["destination"] in PLACES.values()
+    """True if this mount of a specification is a file of the container's view. No volume has these options."""
+    return mount["type"] == "bind" and tuple(mount["options"]) == OPTIONS
 
 
 def processors(cpu_milli: int) -> int:
@@ -184,7 +115,8 @@ def cpuinfo(machine: str, count: int) -> str:
     """Returns the first ``count`` processors of the machine's file, and what is not of one. Pure."""
     parts = machine.split("\n\n")
     own = [part for part in parts if part.startswith("processor")]
-    return "\n\n".join(part for part in parts if part not in own[count:])
+    shown = "\n\n".join(part for part in parts if part not in own[count:])
+    return re.sub(r"(?m)^((?:siblings|cpu cores)\s*: )(\d+)", lambda line: f"{line[1]}{min(count, int(line[2]))}", shown)
 
 
 def loadavg(load: Load, tasks: int) -> str:
@@ -219,11 +151,8 @@ def stat(load: Load, tasks: int, count: int) -> str:
     return line("cpu ", 1) + each + "".join(f"{name} {figure}\n" for name, figure in others.items())
 
 
-def meminfo(memory: Memory | None, machine: str | None = None) -> str:
-    """Returns a /proc/meminfo with the machine's names and a cgroup's figures; the machine's own where there is no limit."""
-    machine = Path("/proc/meminfo").read_text() if machine is None else machine
-    if memory is None:
-        return machine
+def meminfo(memory: Memory, machine: str) -> str:
+    """Returns a /proc/meminfo with the names in the machine's and a cgroup's figures. Pure."""
     free = max(0, memory.limit - memory.used)
     own = {
         "MemTotal": memory.limit,
@@ -244,17 +173,27 @@ def _line(line: str, own: dict[str, int]) -> str:
     return f"{name + ':':<16}{own.get(name, 0) // 1024:>8}{unit}"
 
 
-def memory_of(roots: Sequence[Path], group: str) -> Memory | None:
-    """Returns the memory of ``group``, or of the next above it that has a limit; None where nothing has one."""
+def memory_limit(roots: Sequence[Path], group: str) -> int:
+    """Returns the limit of ``group``, or of the next above it that has one; the machine's memory where none has."""
     for root in roots:
-        for limit_file, usage_file in _LIMITS:
+        for limit_file, _ in _LIMITS:
             directory = root / group.lstrip("/")
             while directory != root and (directory / limit_file).exists():
                 text = (directory / limit_file).read_text().strip()
                 if text.isdecimal() and int(text) < _UNLIMITED_BYTES:
-                    return _memory(directory, int(text), usage_file)
+                    return int(text)
                 directory = directory.parent
-    return None
+    return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+
+
+def memory_of(roots: Sequence[Path], group: str) -> Memory:
+    """Returns what ``group`` itself uses, and its :func:`memory_limit`."""
+    limit = memory_limit(roots, group)
+    for directory in (root / group.lstrip("/") for root in roots):
+        for _, usage_file in _LIMITS:
+            if (directory / usage_file).exists():
+                return _memory(directory, limit, usage_file)
+    return Memory(limit=limit)
 
 
 def _memory(directory: Path, limit: int, usage_file: str) -> Memory:
@@ -289,13 +228,13 @@ def _figures(file: Path) -> dict[str, int]:
     return {name: int(figure) for name, figure in map(str.split, file.read_text().splitlines())}
 
 
-def _tasks(roots: Sequence[Path], group: str) -> int:
+def tasks_of(roots: Sequence[Path], group: str) -> int:
     files = [file for root in roots if (file := root / group.lstrip("/") / "pids.current").exists()]
     return int(files[0].read_text()) if files else 1
 
 
 @functools.cache
 def _machines(name: str) -> str:
-    """A file that does not change; of many processors the kernel takes a while to tell."""
+    """Returns the machine's file as it was first read: of many processors the kernel takes a while to tell."""
     path = Path(PLACES[name])
     return path.read_text() if path.exists() else ""

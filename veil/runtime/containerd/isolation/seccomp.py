@@ -16,6 +16,7 @@ _CLONE_NAMESPACES = 0x7E020000
 """CLONE_NEW{NS,CGROUP,UTS,IPC,USER,PID,NET} of clone(2)."""
 _AF_ALG, _AF_VSOCK = 38, 40
 """The kernel's cryptography, which has been a way out; the hypervisor, past every network namespace."""
+_NEW_LISTENER = 8
 _PERSONALITIES = (0x0, 0x8, 0x20000, 0x20008, 0xFFFFFFFF)
 _ARCHITECTURES = {"x86_64": ["SCMP_ARCH_X86_64"], "aarch64": ["SCMP_ARCH_AARCH64"]}
 """Only the machine's own architecture is allowed: a program of another (32 bits, x32) is killed at its first call. Those have
@@ -42,6 +43,25 @@ def default_profile() -> dict[str, Any]:
             *(_allow("personality", {"index": 0, "value": value, "op": "SCMP_CMP_EQ"}) for value in _PERSONALITIES),
         ],
     }
+
+
+def answered_profile(address: str, id: str, *, processors: bool) -> dict[str, Any]:
+    """Returns a profile by which the answerer at ``address`` gets the sysinfo(2) of container ``id``.
+
+    With ``processors`` it also tells how many there are. Their numbers are then made up, so pinning a thread succeeds and does
+    nothing: all containers would crowd on the first. A listener of the container's own could let a call through to the kernel.
+    """
+    answered = ["sysinfo", "sched_getaffinity"] if processors else ["sysinfo"]
+    rules: list[dict[str, Any]] = [
+        {"names": answered, "action": "SCMP_ACT_NOTIFY"},
+        _allow("seccomp", {"index": 1, "value": _NEW_LISTENER, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"}),
+    ]
+    if processors:
+        rules.append({"names": ["sched_setaffinity"], "action": "SCMP_ACT_ERRNO", "errnoRet": 0})
+    ruled = {name for rule in rules for name in rule["names"]}
+    allowed, *others = default_profile()["syscalls"]
+    allowed = {**allowed, "names": [name for name in allowed["names"] if name not in ruled]}
+    return {**default_profile(), "listenerPath": address, "listenerMetadata": id, "syscalls": [allowed, *others, *rules]}
 
 
 def _allow(name: str, argument: dict[str, Any]) -> dict[str, Any]:

@@ -96,7 +96,10 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
         **plain,
         "mounts": mounts,
         "linux": {**linux, **changed},
-        "annotations": {_ANNOTATION: json.dumps({"home": str(home), "network": network, "sources": sources})},
+        "annotations": {
+            **plain.get("annotations", {}),
+            _ANNOTATION: json.dumps({"home": str(home), "network": network, "sources": sources}),
+        },
     }
 
 

@@ -1,6 +1,5 @@
 """What a container reads of its machine: it has one of the size that it was given."""
 
-import os
 import time
 from pathlib import Path
 
@@ -11,7 +10,6 @@ from veil.runtime.containerd.isolation import proc_files
 from veil.runtime.containerd.isolation.proc_files import (
     Load,
     Memory,
-    OwnMachines,
     cpuinfo,
     loadavg,
     meminfo,
@@ -45,25 +43,23 @@ def test_memory_is_its_own() -> None:
         ["DirectMap1G:", "0"],
     ]
     assert [len(line) for line in said.splitlines()] == [len(line) for line in MACHINE.splitlines()], "as the kernel sets it"
-    assert meminfo(None, MACHINE) == MACHINE
 
 
 @pytest.mark.parametrize("limit", [64 * MB, None])
 def test_both_versions_of_cgroups_and_the_limit_of_all(tmp_path: Path, limit: int | None) -> None:
-    """What has no limit of its own has what all containers have together."""
+    """What has no limit of its own has what all containers have together, and still its own use."""
     v1, stat = tmp_path / "memory", f"cache 1\ntotal_cache {3 * MB}\ninactive_file 1\ntotal_inactive_file {2 * MB}"
     v2, stat2 = tmp_path / "unified", f"file {3 * MB}\ninactive_file {2 * MB}"
     group(v1 / "veil", memory__limit_in_bytes=f"{900 * MB}", memory__usage_in_bytes=f"{100 * MB}", memory__stat=stat)
     group(v1 / "veil/a", memory__limit_in_bytes=str(limit or (1 << 63) - 4096), memory__usage_in_bytes="5", memory__stat=stat)
     group(v2 / "veil", memory__max=str(900 * MB), memory__current=str(100 * MB), memory__stat=stat2)
     group(v2 / "veil/a", memory__max=str(limit or "max"), memory__current="5", memory__stat=stat2)
-    expected = (limit, 5) if limit else (900 * MB, 100 * MB)
+    expected = (limit or 900 * MB, 5)
     for root in (v1, v2):
         found = memory_of([tmp_path / "cpu", root], "/veil/a")
-        assert found is not None
         assert (found.limit, found.used) == expected
         assert (found.cached, found.idle) == (3 * MB, 2 * MB)
-    assert memory_of([v1], "/other") is None
+    assert memory_of([v1], "/other") == Memory(limit=psutil.virtual_memory().total)
 
 
 def test_time_of_processors_in_both_versions(tmp_path: Path) -> None:
@@ -107,40 +103,3 @@ def test_processors(monkeypatch: pytest.MonkeyPatch) -> None:
     machine = "".join(f"processor\t: {number}\nmodel\t: same\n\n" for number in range(3)) + "Hardware\t: a board\n"
     assert cpuinfo(machine, 2) == machine.replace("processor\t: 2\nmodel\t: same\n\n", "")
     assert cpuinfo(machine, 3) == machine
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root writes into files that are read-only")
-def test_a_container_keeps_the_same_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It has them mounted: what changes is what is in them."""
-    monkeypatch.setattr(proc_files, "_roots", lambda: [tmp_path / "cgroup"])
-    own = OwnMachines(tmp_path / "home", "/veil")
-    own.renew()
-    for id, resources in {"a": {"memory": {"limit": 64 * MB}}, "b": {}}.items():
-        own.lay(id, {"mounts": own.mounts(id), "linux": {"resources": resources}}, 10)
-    own.lay("made before there were any", {"mounts": [{"destination": "/proc", "type": "proc"}]}, 10)
-    files = {mount["destination"]: Path(mount["source"]) for mount in own.mounts("a")}
-    before = {place: file.stat().st_ino for place, file in files.items()}
-    assert files["/proc/meminfo"].read_text().split()[1] == "65536"
-    assert files["/sys/devices/system/cpu/online"].read_text() == "0\n"
-    limits = {"memory__limit_in_bytes": str(32 * MB), "memory__usage_in_bytes": "0", "memory__stat": "cache 0"}
-    group(tmp_path / "cgroup/veil/a", cpuacct__usage="0", cpuacct__stat="system 0", pids__current="3", **limits)
-    own.renew()
-    assert files["/proc/meminfo"].read_text().split()[1] == "32768"
-    assert files["/proc/loadavg"].read_text() == "0.00 0.00 0.00 1/3 3\n"
-    assert {place: file.stat().st_ino for place, file in files.items()} == before
-    group(tmp_path / "cgroup/veil/a", memory__usage_in_bytes=str(MB))
-    own.renew()
-    assert files["/proc/meminfo"].read_text().split()[4] == "32768", "it did nothing"
-    group(tmp_path / "cgroup/veil/a", cpuacct__usage="1")
-    own.renew()
-    assert files["/proc/meminfo"].read_text().split()[4] == "31744"
-    assert files["/proc/stat"].read_text().count("cpu") == 2, "one processor, and all"
-    files["/proc/stat"].unlink()
-    group(tmp_path / "cgroup/veil/a", cpuacct__usage="2", memory__usage_in_bytes="0")
-    own.renew()
-    assert files["/proc/meminfo"].read_text().split()[4] == "32768", "also of a container from before there was that file"
-    assert not files["/proc/stat"].exists()
-    own.forget("a")
-    own.forget("a")
-    own.renew()
-    assert [path.name for path in (tmp_path / "home").iterdir()] == ["b"]

@@ -1,0 +1,103 @@
+"""Containers get their own figures from sysinfo(2), whatever happens to the processes that answer."""
+
+import signal
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.integration.runtime.guests.lender import Lender
+from tests.integration.runtime.waiting import eventually
+from veil.runtime.containerd.isolation import answerer
+from veil.runtime.containerd.isolation.answerer import ANSWERER, CPU_BURST_S, CPU_PART, KEEPER
+from veil.runtime.machine.leftovers import cgroup_members
+from veil.runtime.machine.mounts import mounts
+
+pytestmark = pytest.mark.runtime
+
+MEMORY_BYTES = 64 << 20
+ASKS = "while :; do free -b | awk '/Mem:/ {print $2}'; usleep 20000; done"
+
+
+def processes(lender: Lender) -> dict[str, psutil.Process]:
+    """Returns both processes by role once each holds a listener, and nothing before."""
+    holding = {}
+    for member in cgroup_members(f"{lender.private.cgroup_parent}/answers"):
+        with suppress(OSError, psutil.Error, IndexError):
+            if listeners(process := psutil.Process(member.pid)):
+                holding[process.cmdline()[-1]] = process
+    return holding if holding.keys() == {ANSWERER, KEEPER} else {}
+
+
+def listeners(process: psutil.Process) -> int:
+    return sum("seccomp" in str(file.readlink()) for file in Path(f"/proc/{process.pid}/fd").iterdir())
+
+
+async def replaced(lender: Lender, *old: psutil.Process) -> None:
+    """Asserts that an exec and the first process are answered, and waits for successors."""
+    assert await lender.memory_bytes("guest") == MEMORY_BYTES
+    await eventually(lambda: (new := processes(lender)) and set(old).isdisjoint(new.values()), every_s=0.05)
+    count = len(lender.output("guest"))
+    await eventually(lambda: len(lender.output("guest")) > count + 1)
+    assert set(lender.output("guest")) == {str(MEMORY_BYTES)}
+
+
+async def test_either_process_can_be_killed_without_the_node_and_both_with_it(lender: Lender) -> None:
+    pid = await lender.start("guest", ASKS, memory_bytes=MEMORY_BYTES)
+    await eventually(lambda: processes(lender))
+    await lender.runtime.close()
+    await lender.connect(own_machines=False, user_namespaces=False)
+    for role in (ANSWERER, KEEPER, ANSWERER):
+        (process := (await eventually(lambda: processes(lender)))[role]).kill()
+        await replaced(lender, process)
+    await lender.runtime.close()
+    await lender.connect(user_namespaces=False)
+    both = (await eventually(lambda: processes(lender))).values()
+    for number in (signal.SIGSTOP, signal.SIGKILL):
+        for process in both:
+            process.send_signal(number)
+    await replaced(lender, *both)
+    assert (await lender.runtime.state("guest")).pid == pid
+
+
+async def test_an_update_replaces_both_and_answers_a_call_that_was_under_way(
+    lender: Lender, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The old version receives the guest's first call and hangs, as it would on memory that the guest keeps locked."""
+    source, line = Path(answerer.__file__).read_text(), "        result = error = 0\n"
+    hangs = f"        if self._directory.name == 'guest': Path('{tmp_path}/hangs').touch(); time.sleep(600)\n"
+    (tmp_path / "old.py").write_text(source.replace(line, hangs + line))
+    with monkeypatch.context() as patch:
+        patch.setattr(answerer, "__file__", str(tmp_path / "old.py"))
+        await lender.start("guest", ASKS, memory_bytes=MEMORY_BYTES)
+    await eventually((tmp_path / "hangs").exists)
+    await lender.start("other", memory_bytes=MEMORY_BYTES // 2)
+    assert await lender.memory_bytes("other") == MEMORY_BYTES // 2
+    old = await eventually(lambda: processes(lender))
+    await lender.runtime.close()
+    await lender.connect(user_namespaces=False)
+    await replaced(lender, *old.values())
+
+
+async def test_a_flood_of_calls_gets_a_small_part_of_a_processor(lender: Lender) -> None:
+    await lender.start("guest")
+    process = (await eventually(lambda: processes(lender)))[ANSWERER]
+    began_s, before_s = time.monotonic(), sum(process.cpu_times()[:2])
+    await lender.start("flood", "yes 1 | xargs -n 1 nproc --ignore >/dev/null")
+    await eventually(lambda: sum(process.cpu_times()[:2]) - before_s > 2.5 * CPU_BURST_S)
+    assert time.monotonic() - began_s > CPU_BURST_S / CPU_PART
+
+
+async def test_nothing_stays_of_an_exec_or_after_the_last_container(lender: Lender) -> None:
+    await lender.start("guest")
+    both = await eventually(lambda: processes(lender))
+    for _ in range(4):
+        await lender.shell("guest", "free")
+    await eventually(lambda: all(listeners(process) <= 2 for process in both.values()), despite=(OSError,))
+    await lender.runtime.delete("guest")
+    await lender.runtime.close()
+    assert cgroup_members(lender.private.cgroup_parent) == []
+    assert [point for point, _ in mounts() if point.is_relative_to(lender.private.directory)] == []
+    await lender.connect(user_namespaces=False)

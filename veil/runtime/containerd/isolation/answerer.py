@@ -1,0 +1,397 @@
+"""Answers containers' calls of sysinfo(2) and sched_getaffinity(2) with the bytes that the node has written for each.
+
+For each start and each exec, runc connects and passes a *listener*: the kernel reports the calls there. Once no process holds a
+listener, its calls fail with ENOSYS for good. So two *keepers* hold copies of all, and of the socket: a second process and the
+node. A keeper starts a missing answerer and gives it the copies; the answerer starts a missing second process. Calls wait
+meanwhile.
+
+Both processes run a copy of this file in ``home``, with the standard library alone. They make way in turn when the copy changes,
+and end when it is gone. So a new version has to read the messages and files of the one before.
+Source: seccomp_unotify(2); "The Container Process State" of the OCI runtime specification.
+"""
+
+import ctypes
+import errno
+import fcntl
+import json
+import mmap
+import os
+import resource
+import select
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+import zlib
+from contextlib import suppress
+from pathlib import Path
+
+PROGRAM, PYTHON, CGROUPS, CONTAINERS, UPTIME = "answerer.py", "python", "cgroup-files", "containers", "uptime"
+"""The names in ``home``."""
+ANSWERER, KEEPER = "answerer", "keeper"
+
+TICK_S = 1.0
+PATIENCE_S = 5.0
+RETRY_S = 0.05
+
+LISTENERS_MAX = 128
+"""Of one container. An exec that leaves a process behind keeps its listener; beyond this number the oldest exec loses it."""
+
+CPU_PART, CPU_BURST_S = 0.05, 0.1
+"""The answers to one container take this part of a processor, after a burst. Its further calls wait."""
+
+SYSINFO_CALLS = {"x86_64": 99, "aarch64": 179}
+
+_RECEIVE, _SEND, _IS_VALID = 0xC0502100, 0xC0182101, 0x80082102
+_REQUEST, _RESPONSE = struct.Struct("QI4xi12x3Q24x"), struct.Struct("QqiI")
+"""``seccomp_notif`` (id, pid, call, three arguments) and ``seccomp_notif_resp``."""
+_MESSAGE_BYTES, _STATE_BYTES = 256, 1 << 16
+_END = "/"
+"""The last message of a list has this in place of a container. The answerer's carries its version and the socket."""
+
+_libc = ctypes.CDLL(None)
+
+
+class HeldListeners:
+    """Holds listeners by container, and by the time at which runc passed them."""
+
+    def __init__(self) -> None:
+        self.held: dict[str, dict[int, int]] = {}
+
+    def add(self, container: str, since_ns: int, listener: int) -> bool:
+        """True if the listener is new. A second copy is closed."""
+        if self.held.setdefault(container, {}).setdefault(since_ns, listener) == listener:
+            return True
+        os.close(listener)
+        return False
+
+    def prune(self, container: str) -> list[int]:
+        """Closes a container's listeners whose processes have ended, and those beyond the limit. Returns the others."""
+        held = self.held[container]
+        ended = {listener for listener, events in _poll(list(held.values()), 0) if events & select.POLLHUP}
+        living = sorted(since_ns for since_ns, listener in held.items() if listener not in ended)
+        del living[1 : 1 - LISTENERS_MAX]
+        for since_ns in held.keys() - living:
+            os.close(held.pop(since_ns))
+        if not held:
+            del self.held[container]
+        return list(held.values())
+
+    def send(self, peer: socket.socket) -> None:
+        for container, held in self.held.items():
+            for since_ns, listener in held.items():
+                _send(peer, container, since_ns, listener)
+
+    def close(self) -> None:
+        while self.held:
+            for listener in self.held.popitem()[1].values():
+                os.close(listener)
+
+
+class Keeper:
+    """Holds copies of the listeners, and keeps an answerer running. With a ``version`` it makes way for another one."""
+
+    def __init__(self, home: Path, address: str, version: int | None = None) -> None:
+        self._home, self._address, self._version = home, address, version
+        self._listeners = HeldListeners()
+        self._server: int | None = None
+        self._peer: socket.socket | None = None
+        self._stopped = threading.Event()
+        self.connected = threading.Event()
+        """It is set while the answerer and this keeper hold the same listeners."""
+        self.problem = ""
+
+    def run(self) -> None:
+        """Returns after :meth:`stop`, or when the program's copy is gone."""
+        while self._is_wanted():
+            try:
+                with socket.socket(socket.AF_UNIX) as self._peer:
+                    self._follow(self._peer)
+            except (OSError, subprocess.SubprocessError) as error:
+                self.problem = str(error)
+                self.connected.clear()
+                self._stopped.wait(RETRY_S)
+        self._listeners.close()
+        self.hold_server(None)
+
+    def stop(self) -> None:
+        self._stopped.set()
+        if self._peer is not None:
+            with suppress(OSError):  # it is not connected
+                self._peer.shutdown(socket.SHUT_RDWR)
+
+    def _is_wanted(self) -> bool:
+        return not self._stopped.is_set() and (self._home / PROGRAM).exists()
+
+    def _follow(self, peer: socket.socket) -> None:
+        peer.settimeout(PATIENCE_S)
+        try:
+            peer.connect(self._address)
+        except (FileNotFoundError, ConnectionRefusedError):
+            self.hold_server(_listen(self._address))
+            peer.connect(self._address)
+        self._start_answerer()
+        self._listeners.send(peer)
+        _send(peer, _END, 0)
+        while self._is_wanted():
+            if _poll([peer.fileno()], PATIENCE_S if self.connected.is_set() else TICK_S):
+                self._accept(*_receive(peer))
+            else:
+                self._start_answerer()
+
+    def _accept(self, container: str, number: int, files: list[int]) -> None:
+        if container != _END:
+            self._listeners.add(container, number, files[0])
+            for known in list(self._listeners.held) if self.connected.is_set() else ():
+                self._listeners.prune(known)
+            return
+        self.hold_server(files[0])
+        self.connected.set()
+        if self._version is not None and self._version != number == _version_in(self._home):
+            self._stopped.set()
+
+    def _start_answerer(self) -> None:
+        if self._server is not None:
+            _start(self._home, ANSWERER, self._server)
+
+    def hold_server(self, server: int | None) -> None:
+        if self._server is not None:
+            os.close(self._server)
+        self._server = server
+
+
+class Answerer:
+    """Answers each container in a thread of its own: a write into its memory waits for as long as the container likes."""
+
+    def __init__(self, home: Path, server: socket.socket, version: int) -> None:
+        self._home, self._server, self._version = home, server, version
+        self._lock = threading.Lock()
+        self._listeners = HeldListeners()
+        self._keepers: list[socket.socket] = []
+        self._wakers: dict[str, int] = {}
+
+    def run(self) -> None:
+        """Returns when the program's copy is gone, or has changed while a keeper holds all."""
+        greetings: list[threading.Thread] = []
+        while (version := _version_in(self._home)) and (version == self._version or not self._has_keeper()):
+            try:
+                write_uptime(self._home)
+                if _poll([self._server.fileno()], TICK_S):
+                    greeting = threading.Thread(target=self._greet, args=(self._server.accept()[0],), daemon=True)
+                    greeting.start()
+                    greetings = [greeting, *(earlier for earlier in greetings if earlier.is_alive())]
+                _start(self._home, KEEPER, self._server.fileno())
+            except (OSError, RuntimeError, subprocess.SubprocessError):  # the machine is out of files or processes
+                time.sleep(TICK_S)
+        for greeting in greetings:
+            greeting.join(PATIENCE_S)
+
+    def _has_keeper(self) -> bool:
+        with self._lock:
+            return any(not _poll([keeper.fileno()], 0) for keeper in self._keepers)
+
+    def _greet(self, peer: socket.socket) -> None:
+        with peer, suppress(OSError):
+            if peer.recv(1, socket.MSG_PEEK) == b"{":
+                state, files = _receive_files(peer, _STATE_BYTES)
+                while more := peer.recv(_STATE_BYTES):
+                    state += more
+                self._add(json.loads(state)["metadata"], time.monotonic_ns(), files)
+                return
+            while (message := _receive(peer))[0] != _END:
+                self._add(*message)
+            peer.settimeout(TICK_S)
+            with self._lock:
+                self._listeners.send(peer)
+                _send(peer, _END, self._version, self._server.fileno())
+                self._keepers.append(peer.dup())
+
+    def _add(self, container: str, since_ns: int, files: list[int]) -> None:
+        with self._lock:
+            if not self._listeners.add(container, since_ns, files[0]):
+                return
+            for keeper in list(self._keepers):
+                try:
+                    _send(keeper, container, since_ns, files[0])
+                except OSError:  # it connects again if it lives
+                    self._keepers.remove(keeper)
+                    keeper.close()
+            if container not in self._wakers:
+                self._wakers[container] = os.eventfd(0)
+                threading.Thread(target=self._serve, args=(container,), daemon=True).start()
+            os.eventfd_write(self._wakers[container], 1)
+
+    def _serve(self, container: str) -> None:
+        calls, waker = Calls(self._home / CONTAINERS / container), self._wakers[container]
+        while True:
+            with self._lock:
+                if not (listeners := self._listeners.prune(container)):
+                    os.close(self._wakers.pop(container))
+                    return
+            for ready, events in _poll([waker, *listeners], None):
+                if ready == waker:
+                    os.eventfd_read(waker)
+                elif events & select.POLLIN:
+                    calls.answer_next(ready)
+            calls.answer_inherited(listeners)
+            calls.pause()
+
+
+class Calls:
+    """Answers the calls of the container whose files are in ``directory``.
+
+    The kernel reports a call only once. So it writes the call into a file, where the successor of a killed answerer finds it.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        try:
+            with (directory / "request").open("a+b") as file:
+                file.truncate(_REQUEST.size)
+                self._request = mmap.mmap(file.fileno(), _REQUEST.size)
+        except FileNotFoundError:  # the container is deleted
+            self._request = mmap.mmap(-1, _REQUEST.size)
+        self._inherited = self._request[:]
+        self._paid_until_s = self._cpu_s = 0.0
+
+    def answer_next(self, listener: int) -> None:
+        self._request[:] = bytes(_REQUEST.size)
+        if _libc.ioctl(listener, ctypes.c_ulong(_RECEIVE), ctypes.byref(ctypes.c_char.from_buffer(self._request))) == 0:
+            self._answer(listener, self._request[:])
+            self._request[:] = self._inherited
+
+    def answer_inherited(self, listeners: list[int]) -> None:
+        """A listener is writable while a call that it has reported has no answer."""
+        if any(self._inherited):
+            for listener, _ in _poll(listeners, 0, select.POLLOUT):
+                self._answer(listener, self._inherited)
+
+    def pause(self) -> None:
+        """Waits until this thread has used no more than its part of a processor."""
+        now_s, cpu_s = time.monotonic(), time.thread_time()
+        self._paid_until_s = max(self._paid_until_s, now_s - CPU_BURST_S / CPU_PART) + (cpu_s - self._cpu_s) / CPU_PART
+        self._cpu_s = cpu_s
+        if self._paid_until_s > now_s:
+            time.sleep(self._paid_until_s - now_s)
+
+    def _answer(self, listener: int, request: bytes) -> None:
+        id, pid, call, *arguments = _REQUEST.unpack(request)
+        result = error = 0
+        try:
+            if call == SYSINFO_CALLS[os.uname().machine]:
+                uptime = struct.pack("q", int(time.clock_gettime(time.CLOCK_BOOTTIME)))
+                _write_memory(listener, id, pid, arguments[0], uptime + (self._directory / "sysinfo").read_bytes())
+            elif len(mask := (self._directory / "affinity").read_bytes()) > arguments[1] & 0xFFFFFFFF or arguments[1] % 8:
+                error = errno.EINVAL
+            else:
+                _write_memory(listener, id, pid, arguments[2], mask)
+                result = len(mask)
+        except (OSError, OverflowError):
+            error = errno.EFAULT
+        with suppress(OSError):  # the caller has ended, or a signal has interrupted it
+            fcntl.ioctl(listener, _SEND, _RESPONSE.pack(id, result, -error, 0))
+
+
+def _write_memory(listener: int, id: int, pid: int, address: int, data: bytes) -> None:
+    """A call that still waits after the file is open proves that ``pid`` has not become another process's."""
+    memory = os.open(f"/proc/{pid}/mem", os.O_WRONLY)
+    try:
+        fcntl.ioctl(listener, _IS_VALID, struct.pack("Q", id))
+        if os.pwrite(memory, data, address) != len(data):
+            raise OSError(errno.EFAULT, "the buffer ends early")
+    finally:
+        os.close(memory)
+
+
+def write_uptime(home: Path) -> None:
+    """Writes the guests' /proc/uptime: no idle time, and the kernel's clock, from which `ps` subtracts a process's start."""
+    file = os.open(home / UPTIME, os.O_WRONLY | os.O_CREAT, 0o444)
+    try:
+        os.pwrite(file, b"%.2f 0.00\n" % time.clock_gettime(time.CLOCK_BOOTTIME), 0)
+    finally:
+        os.close(file)
+
+
+def _poll(files: list[int], timeout_s: float | None, events: int = select.POLLIN) -> list[tuple[int, int]]:
+    poll = select.poll()
+    for file in files:
+        poll.register(file, events)
+    return poll.poll(None if timeout_s is None else timeout_s * 1000)
+
+
+def _send(peer: socket.socket, container: str, number: int, *files: int) -> None:
+    socket.send_fds(peer, [f"{container} {number}".encode().ljust(_MESSAGE_BYTES)], files)
+
+
+def _receive(peer: socket.socket) -> tuple[str, int, list[int]]:
+    message, files = _receive_files(peer, _MESSAGE_BYTES)
+    container, number = message.decode().split()
+    return container, int(number), files
+
+
+def _receive_files(peer: socket.socket, size: int) -> tuple[bytes, list[int]]:
+    message, passed, flags, _ = peer.recvmsg(size, socket.CMSG_LEN(4), socket.MSG_CMSG_CLOEXEC)
+    if not message or flags & socket.MSG_CTRUNC:
+        raise ConnectionError("the other process has ended, or this one is out of files")
+    return message, [struct.unpack("i", data)[0] for _, _, data in passed]
+
+
+def _listen(address: str) -> int:
+    Path(address).unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(address)
+        os.chmod(address, 0o600)
+        server.listen(socket.SOMAXCONN)
+        return server.detach()
+
+
+def _start(home: Path, role: str, server: int) -> None:
+    """Starts a role's process unless it runs. The process holds a lock on its log for as long as it lives."""
+    with (home / f"{role}.log").open("ab") as log:
+        try:
+            fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return
+        log.truncate(0)
+        command = ["setsid", "--fork", str((home / PYTHON).readlink()), "-I", "-S", str(home / PROGRAM), role]
+        env = {name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ}
+        subprocess.run(command, stdin=server, stdout=log, stderr=log, env=env, cwd="/", check=True)  # noqa: TID251 - it imports nothing of Veil
+
+
+def _version_in(home: Path) -> int:
+    """Returns a checksum of the program's copy; 0 if it is gone."""
+    try:
+        return 1 + zlib.crc32((home / PROGRAM).read_bytes())
+    except FileNotFoundError:
+        return 0
+
+
+def main(home: Path, role: str) -> None:
+    """The process leaves the node's cgroup, because a service manager ends all that is in there."""
+    version, server = _version_in(home), socket.socket(fileno=0)
+    for members in (home / CGROUPS).read_text().splitlines():
+        with suppress(OSError):  # a cpuset of cgroup v1 without processors
+            Path(members).write_text(str(os.getpid()))
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    if role == KEEPER:
+        keeper = Keeper(home, server.getsockname(), version)
+        keeper.hold_server(os.dup(0))
+        keeper.run()
+        return
+
+    def end(failure: threading.ExceptHookArgs) -> None:
+        """Calls would wait for ever for a thread that has failed. A successor answers them."""
+        threading.__excepthook__(failure)
+        time.sleep(TICK_S)
+        os._exit(1)
+
+    threading.excepthook = end
+    Answerer(home, server, version).run()
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main(Path(__file__).parent, sys.argv[1])

@@ -1,0 +1,60 @@
+"""Chooses the covers of one guest's container. Guests share the made-up files, so a start writes none of them."""
+
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from veil.runtime.containerd.isolation import guest_files
+from veil.runtime.containerd.isolation.answerer import UPTIME
+from veil.runtime.containerd.isolation.proc_files import PLACES
+
+
+class GuestView:
+    """Makes the files in ``home``, which is also mounted at ``read_only``. Every method blocks, and raises OSError."""
+
+    def __init__(self, home: Path, read_only: Path) -> None:
+        self._home, self._read_only = home, read_only
+        self._lock = threading.Lock()
+        self._entries: frozenset[str] = frozenset()
+        self._proc: dict[str, str] = {}
+        self._counts: set[int] = set()
+        self._kept = guest_files.sys_kept()
+        self._devices = {place: f"{home}{place}" for place in guest_files.make_devices(home)}
+
+    def covers(self, directory: Path, spec: Mapping[str, Any], count: int, *, has_gpus: bool) -> tuple[dict[str, str], list[str]]:
+        """Returns the covers and the kept places of a container with ``count`` processors and its own files in ``directory``."""
+        linux, covers = spec["linux"], self._proc_covers()
+        volumes = [mount["destination"] for mount in spec["mounts"] if "rbind" in mount["options"]]
+        volumes = [str(Path(place)) for place in volumes if ".." not in place]
+        if has_gpus:
+            covers = {place: source for place, source in covers.items() if place not in guest_files.PROC_OF_GPUS}
+        if linux.get("uidMappings"):
+            covers |= {place: source for place, source in self._devices.items() if place not in volumes}
+        if "/sys" in volumes:
+            return covers, []
+        more = [place for place in volumes if place.startswith("/sys/")]
+        if all(namespace["type"] != "network" for namespace in linux["namespaces"]):
+            more += guest_files.network_cards()
+        if more or has_gpus:
+            guest_files.make_sys(tree := directory / f"sys-{count}", count, [*self._kept, *more])
+            if has_gpus:
+                guest_files.add_gpus(tree)
+        else:
+            tree = self._shared_sys(count)
+        return covers | {"/sys": str(self._read_only / tree.relative_to(self._home))}, [*self._kept, PLACES["online"], *more]
+
+    def _proc_covers(self) -> dict[str, str]:
+        with self._lock:
+            if (entries := guest_files.proc_entries()) != self._entries:
+                self._proc = {place: f"{self._read_only}{place}" for place in guest_files.make_proc(self._home, entries)}
+                self._entries = entries
+            return self._proc | {"/proc/uptime": str(self._read_only / UPTIME)}
+
+    def _shared_sys(self, count: int) -> Path:
+        tree = self._home / f"sys-{count}"
+        with self._lock:
+            if count not in self._counts:
+                guest_files.make_sys(tree, count, self._kept)
+                self._counts.add(count)
+        return tree
