@@ -129,7 +129,7 @@ class FakePlugins:
         self.attached: dict[str, Sequence[PortMapping]] = {}
         self.fails: VeilError | None = None
 
-    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
+    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
         assert namespace.exists()
         assert id not in self.attached
         if self.fails is not None:

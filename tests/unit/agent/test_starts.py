@@ -34,9 +34,9 @@ async def test_a_start_does_not_wait_behind_creations(host: Any, monkeypatch: py
 async def test_the_image_is_fetched_while_the_network_is_made(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     attach, go_on = host.links.attach, asyncio.Event()
 
-    async def slow(*arguments: Any) -> Any:
+    async def slow(*arguments: Any, own: bool) -> Any:
         await go_on.wait()
-        return await attach(*arguments)
+        return await attach(*arguments, own=own)
 
     monkeypatch.setattr(host.links, "attach", slow)
     host.want(host.instance(network="bridge"))

@@ -88,10 +88,11 @@ class Gpus:
     async def give(self, spec: ContainerSpec, count: int, create: Callable[[ContainerSpec], Awaitable[None]]) -> None:
         """Calls ``create`` for the container with ``count`` GPUs of its own.
 
+        Guests get the first ones and the owner the last, or a guest's GPU would show how many the owner uses.
         Raises NotFound where there are none at all, Conflict where too few are left, and what ``create`` raises.
         """
         async with self._giving:
-            chosen = self._choose(count, await self._assigned())
+            chosen = self._choose(count, await self._assigned(), own=not spec.guest)
             uuids = ",".join(gpu.uuid for gpu in chosen)
             devices = await asyncio.to_thread(self._device_nodes, chosen)
             env = {**spec.env, VISIBLE_GPUS: uuids}
@@ -102,7 +103,7 @@ class Gpus:
         listed = [one.labels.get(LABEL_GPUS, "") for one in await self._runtime.list()]
         return {uuid for text in listed for uuid in text.split(",") if uuid}
 
-    def _choose(self, count: int, taken: set[str]) -> tuple[Gpu, ...]:
+    def _choose(self, count: int, taken: set[str], *, own: bool) -> tuple[Gpu, ...]:
         if not self._seen:
             raise NotFound(
                 "this node finds no GPU" + (f": {self.problem}" if self.problem else f" ({LIBRARY} is not there)"),
@@ -113,7 +114,7 @@ class Gpus:
             raise Conflict(
                 "this node has fewer free GPUs than the instance asks for", hint="nvidia-smi shows which processes use them"
             )
-        return tuple(free[:count])
+        return tuple(free[len(free) - count :] if own else free[:count])
 
     def _device_nodes(self, gpus: Sequence[Gpu]) -> tuple[Path, ...]:
         """What a container needs to use them. Raises NotFound when a GPU's own is missing."""

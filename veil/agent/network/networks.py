@@ -484,7 +484,7 @@ class Networks:
             await asyncio.to_thread(self._clear, home)
         await asyncio.to_thread(self._make, network, way)
         try:
-            attached = await way.attach(home.name, home / NAMESPACE, network.ports)
+            attached = await way.attach(home.name, home / NAMESPACE, network.ports, own=network.own)
             if network.uplink is not None:
                 await catching.set_up(home / NAMESPACE, network.uplink, IPv4Address(attached.address), self._ways.gateway)
             record = _Record(

@@ -66,7 +66,7 @@ class Plugins:
                 hint="install containernetworking-plugins, or set VEIL_CNI_PLUGINS to where they are",
             )
 
-    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
+    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
         """Give ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed, NotFound."""
         self.check()
         result: dict[str, Any] | None = None

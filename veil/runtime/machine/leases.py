@@ -18,6 +18,7 @@ INTERFACE = "eth0"
 """A container's end of its link has this name."""
 
 _LAST = "last_reserved_ip.0"
+_OWN_LAST = "last_own_ip"
 _LOCK = "lock"
 
 
@@ -32,14 +33,16 @@ class Leases:
         """Returns leases of another subnet in the same files, so that either frees what the other gave."""
         return Leases(self._directory, subnet)
 
-    def take(self, id: str) -> IPv4Address:
+    def take(self, id: str, *, own: bool = False) -> IPv4Address:
         """Returns the next free address after the one that was given last, so that none is used again soon.
 
-        Raises ContainerFailed when all are taken, OSError.
+        Guests have the lower half and the ``own`` containers the upper, or a guest's address would count the owner's starts.
+        A side whose half is full goes on in the other. Raises ContainerFailed when all are taken, OSError.
         """
         self._directory.mkdir(parents=True, exist_ok=True)
-        with self._locked(), open(os.open(self._directory / _LAST, os.O_RDWR | os.O_CREAT, 0o644), "r+b", buffering=0) as last:
-            for address in self._after(last.read()):
+        path = self._directory / (_OWN_LAST if own else _LAST)
+        with self._locked(), open(os.open(path, os.O_RDWR | os.O_CREAT, 0o644), "r+b", buffering=0) as last:
+            for address in self._after(last.read(), own=own):
                 if self._reserve(address, id):
                     # In place: ext4 sends a file that was emptied or replaced to the disk at once, and the next writer waits.
                     last.truncate(os.pwrite(last.fileno(), str(address).encode(), 0))
@@ -62,13 +65,15 @@ class Leases:
                     found.append(path.name)
         return found
 
-    def _after(self, last: bytes) -> Iterator[IPv4Address]:
+    def _after(self, last: bytes, *, own: bool) -> Iterator[IPv4Address]:
         first, end = int(self._subnet.network_address) + 2, int(self._subnet.broadcast_address)
+        middle = (first + end + 1) // 2
+        half, other = (range(middle, end), range(first, middle)) if own else (range(first, middle), range(middle, end))
         try:
-            begin = min(max(int(IPv4Address(last.decode().strip())) + 1, first), end)
+            passed = half.index(int(IPv4Address(last.decode().strip()))) + 1
         except ValueError:
-            begin = first
-        return map(IPv4Address, itertools.chain(range(begin, end), range(first, begin)))
+            passed = 0
+        return map(IPv4Address, itertools.chain(half[passed:], half[:passed], other))
 
     def _reserve(self, address: IPv4Address, id: str) -> bool:
         """True if the address was free."""

@@ -40,6 +40,8 @@ _IFF_UP = 1
 _LINK = struct.Struct("=4xiII")
 """``struct ifinfomsg``: an interface's index, its flags, and which of them change."""
 
+_INDEXES = range(1 << 24, 1 << 30)
+
 
 class Links:
     """Makes and removes links. The machine's end of each has the address ``gateway``.
@@ -56,13 +58,15 @@ class Links:
         self._gateway = gateway
         self._making, self._removing = asyncio.Semaphore(AT_ONCE), asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
 
-    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
+    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
         """Gives ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed."""
         name = f"veth{secrets.token_hex(4)}"
         try:
             async with self._making:
                 block = self._block()
-                address, subnet = await to_the_end(lambda: self._attach(id, namespace, name, block, has_ports=bool(ports)), name)
+                address, subnet = await to_the_end(
+                    lambda: self._attach(id, namespace, name, block, has_ports=bool(ports), own=own), name
+                )
         except OSError as error:
             raise ContainerFailed(
                 f"the link of {id} cannot be made: {error}",
@@ -87,18 +91,18 @@ class Links:
         except OSError as error:
             raise ContainerFailed(f"the link of {id} cannot be removed: {error}", hint="see `ip link` and `dmesg`") from error
 
-    def _take(self, id: str, block: IPv4Network | None) -> tuple[IPv4Address, IPv4Network]:
+    def _take(self, id: str, block: IPv4Network | None, *, own: bool) -> tuple[IPv4Address, IPv4Network]:
         if block is not None:
             try:
-                return self._leases.within(block).take(id), block
+                return self._leases.within(block).take(id, own=own), block
             except ContainerFailed as error:
                 log.warning("other nodes reach %s by name only: %s", id, error.message)
-        return self._leases.take(id), self._subnet
+        return self._leases.take(id, own=own), self._subnet
 
     def _attach(
-        self, id: str, namespace: Path, name: str, block: IPv4Network | None, *, has_ports: bool
+        self, id: str, namespace: Path, name: str, block: IPv4Network | None, *, has_ports: bool, own: bool
     ) -> tuple[IPv4Address, IPv4Network]:
-        address, subnet = self._take(id, block)
+        address, subnet = self._take(id, block, own=own)
         forward_packets()
         with _routing() as machine, in_namespace(namespace, _routing) as inside, namespace.open("rb", buffering=0) as opened:
             outer = _index(ask(machine, _pair(name, opened.fileno()), _about(name)))
@@ -157,8 +161,8 @@ def _routing() -> socket.socket:
     return open_socket(socket.NETLINK_ROUTE)
 
 
-def _named(name: str) -> bytes:
-    return _LINK.pack(0, 0, 0) + attribute(_IFLA_IFNAME, name)
+def _named(name: str, index: int = 0) -> bytes:
+    return _LINK.pack(index, 0, 0) + attribute(_IFLA_IFNAME, name)
 
 
 def _about(name: str) -> NetlinkMessage:
@@ -173,13 +177,13 @@ def _pair(name: str, namespace: int) -> NetlinkMessage:
     """Each end has the one queue that it uses; the kernel would make one for each processor, and wait while it takes them away.
 
     The machine's end is given its hardware address, because udev replaces one that the kernel chose, perhaps after the container
-    has learnt it.
+    has learnt it. It is given a random index too: a container can read that, and the kernel's would count the machine's links.
     """
     queues = attribute(_IFLA_NUM_TX_QUEUES, 1) + attribute(_IFLA_NUM_RX_QUEUES, 1)
     peer = attribute(_VETH_INFO_PEER, _named(INTERFACE) + queues + attribute(_IFLA_NET_NS_FD, namespace))
     kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, "veth") + attribute(_IFLA_INFO_DATA, peer))
     hardware = attribute(_IFLA_ADDRESS, b"\x02" + secrets.token_bytes(5))
-    return NetlinkMessage(_NEW_LINK, _named(name) + queues + hardware + kind, ACK | CREATE_NEW)
+    return NetlinkMessage(_NEW_LINK, _named(name, secrets.choice(_INDEXES)) + queues + hardware + kind, ACK | CREATE_NEW)
 
 
 def _up(index: int) -> NetlinkMessage:

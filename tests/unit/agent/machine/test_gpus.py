@@ -81,6 +81,14 @@ async def test_each_gpu_goes_to_one_container_also_after_a_restart(host: Any, gp
     assert given(host, 3) == free
 
 
+async def test_a_guest_gets_the_same_gpu_whether_or_not_the_owner_has_one(host: Any, gpus: Gpus) -> None:
+    host.want(own := replace(asking(host, 1, 1), own=True))
+    await host.until(lambda: len(host.running()) == 1)
+    host.want(own, replace(asking(host, 2, 1), own=False))
+    await host.until(lambda: len(host.running()) == 2)
+    assert given(host, 2) == "GPU-0"
+
+
 async def test_what_cannot_be_had_is_said(host: Any, gpus: Gpus, library: Library) -> None:
     host.want(asking(host, 1, 3))
     await host.until(lambda: host.status(1).reason == GPU_UNAVAILABLE)

@@ -187,9 +187,9 @@ async def test_those_that_begin_together_do_not_wait_for_each_other(host: Any, m
     """Plugins take a moment, and so does the firewall, which takes all of them at once."""
     attach, put, loaded = host.links.attach, host.isolation.put, []
 
-    async def slowly(*arguments: Any) -> Any:
+    async def slowly(*arguments: Any, own: bool) -> Any:
         await asyncio.sleep(1)
-        return await attach(*arguments)
+        return await attach(*arguments, own=own)
 
     async def load(attached: Any, policies: Any) -> bool:
         loaded.append(len(attached))
@@ -305,10 +305,10 @@ async def test_those_that_are_attached_together_share_one_load_of_the_rules(host
     """Their links are made one after the other, and all are there before the first container is."""
     attach, put, loaded, in_turn = host.links.attach, host.isolation.put, [], asyncio.Lock()
 
-    async def slowly(*arguments: Any) -> Any:
+    async def slowly(*arguments: Any, own: bool) -> Any:
         async with in_turn:
             await asyncio.sleep(0.1)
-            return await attach(*arguments)
+            return await attach(*arguments, own=own)
 
     async def load(attached: Any, policies: Any) -> bool:
         loaded.append(len(attached))

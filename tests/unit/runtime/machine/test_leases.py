@@ -10,13 +10,22 @@ from veil.errors import ContainerFailed
 from veil.runtime.machine.leases import Leases
 
 
-def test_an_address_is_used_again_only_after_all_others(tmp_path: Path) -> None:
+def test_an_address_is_used_again_only_after_all_others_of_its_half(tmp_path: Path) -> None:
     leases = Leases(tmp_path / "new", IPv4Network("10.88.0.0/29"))
     assert [str(leases.take(id)) for id in "ab"] == ["10.88.0.2", "10.88.0.3"]
     leases.give_back("a")
-    assert [str(leases.take(id)) for id in "cdef"] == ["10.88.0.4", "10.88.0.5", "10.88.0.6", "10.88.0.2"]
+    assert [str(leases.take(id)) for id in "cdef"] == ["10.88.0.4", "10.88.0.2", "10.88.0.5", "10.88.0.6"]
     with pytest.raises(ContainerFailed, match=r"all addresses of 10\.88\.0\.0/29 are taken"):
         leases.take("g")
+
+
+@pytest.mark.parametrize("own_count", [0, 1, 126])
+def test_a_guests_address_does_not_count_the_owners_containers(tmp_path: Path, own_count: int) -> None:
+    leases = Leases(tmp_path, IPv4Network("10.88.0.0/24"))
+    leases.take("first")
+    for number in range(own_count):
+        leases.take(f"own-{number}", own=True)
+    assert str(leases.take("second")) == "10.88.0.3"
 
 
 def test_only_its_own_address_is_given_back(tmp_path: Path) -> None:
