@@ -138,6 +138,21 @@ class Figures:
             return self
         return Figures(**{one.name: max(0, getattr(self, one.name) - getattr(other, one.name)) for one in fields(self)})
 
+    def at_most(self, other: "Figures") -> "Figures":
+        """Returns the smaller figure of each resource."""
+        return self.without(self.without(other))
+
+    def __add__(self, other: "Figures") -> "Figures":
+        return Figures(
+            cpu_milli=self.cpu_milli + other.cpu_milli,
+            memory_bytes=self.memory_bytes + other.memory_bytes,
+            disk_bytes=self.disk_bytes + other.disk_bytes,
+            gpu_count=self.gpu_count + other.gpu_count,
+        )
+
+
+NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogOptions:

@@ -64,7 +64,8 @@ def cluster() -> Iterator[Cluster]:
 @pytest.fixture(autouse=True, scope="module")
 def _as_the_module_is_marked(request: pytest.FixtureRequest) -> None:
     """Comes before the module's own fixtures."""
-    if request.node.get_closest_marker("permitted") or request.node.get_closest_marker("own_node"):
+    tests = [item for item in request.session.items if isinstance(item, pytest.Function) and item.module is request.module]
+    if any("cluster" in test.fixturenames for test in tests):
         _follow_marks(request)
 
 

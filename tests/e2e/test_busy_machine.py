@@ -20,14 +20,13 @@ import yaml
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
 from tests.e2e.cluster.names import NAMESPACE, SECOND, THIRD
-from tests.e2e.cluster.permissions import Permission
 from tests.seeds import SEED
 from tests.waiting import eventually
 from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node, pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node]
 
 NEIGHBOURS = (SECOND, THIRD)
 

@@ -13,10 +13,9 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.names import NAMESPACE
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 CLIENTS = ROOT / ".setup" / "clients"
 

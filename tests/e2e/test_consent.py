@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, new_cluster
 from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, epochs, hold, key, own_status
 from tests.waiting import eventually
-from veil.agent.machine.secret_reserve import FILE, SecretReserve
+from veil.node.free_room.secret_reserve import FILE, SecretReserve
 from veil.types import Figures
 
 pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(600)]

@@ -20,13 +20,12 @@ from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
 from tests.e2e.cluster.names import NAMESPACE
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import ENOUGH_S, eventually
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 NOWHERE = "console.example"
 """A name that was made to lead to this machine. All others lead nowhere: nothing here asks anybody else."""

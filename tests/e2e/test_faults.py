@@ -10,11 +10,10 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, kill, restart_node
 from tests.e2e.cluster.names import IS_FOUNDED, SECOND, THIRD
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 from veil.placement.settings import PRESETS
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 PRESET = PRESETS["lan" if IS_FOUNDED else "dev"]
 

@@ -17,7 +17,7 @@ from tests.waiting import eventually
 from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, object_id
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.GIT_FOLDERS, Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.GIT_FOLDERS)]
 
 NAMESPACE = "team"
 ACTING = THIRD

@@ -9,7 +9,6 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster
 from tests.e2e.cluster.names import NODES
-from tests.e2e.cluster.permissions import Permission
 from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
 
@@ -17,7 +16,6 @@ pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(180 * SLOWDOWN),
     pytest.mark.own_node,
-    pytest.mark.permitted(Permission.ASK_FREELY),
 ]
 
 STAYS = 'trap "exit 0" TERM; while :; do sleep 0.2; done'

@@ -17,10 +17,9 @@ import pytest
 from tests.e2e.cluster.chain_state import stored_bytes, unhexed
 from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
 from tests.e2e.cluster.names import HOME, NAMESPACE, SECOND, THIRD
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e]
 
 TOKEN = b"s3cr3t-okapi"
 MEMORY_BYTES = 61_987_321

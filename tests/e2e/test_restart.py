@@ -11,10 +11,9 @@ from tests.e2e.cluster.chain_state import freeze_chain
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import cut_power, processes_of
 from tests.e2e.cluster.names import SECOND
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node, pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.own_node]
 
 SPREAD = "  placement:\n    policy: Spread"
 

@@ -15,10 +15,9 @@ import pytest
 from tests.e2e.cluster.chain_state import stored_bytes
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.names import SECOND
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e]
 
 DEMAND_CPU_MILLI = 173
 DEMAND_MEMORY_BYTES = 71_234_567

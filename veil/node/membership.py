@@ -23,7 +23,6 @@ from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import Address, ClusterId, PeerId
 from veil.wire import compatibility
 from veil.wire.codec import Message, decode, encode
-from veil.wire.datasets import DatasetOffer
 from veil.wire.forms import least_version_hint
 from veil.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
 from veil.wire.offers import NodeOffers
@@ -52,9 +51,8 @@ class Introduction:
     name: str
     labels: dict[str, str] = field(default_factory=dict)
     taints: dict[str, str] = field(default_factory=dict)
-    offers: NodeOffers = field(default_factory=NodeOffers)
-    datasets: Callable[[], tuple[DatasetOffer, ...]] = tuple
-    """Returns the node's datasets, which change while it runs."""
+    offers: Callable[[], NodeOffers] = NodeOffers
+    """Returns what the node offers, which changes while it runs."""
     agreed: Callable[[], bytes] = bytes
     """Returns which policy the node applies."""
     abstains: Callable[[], int] = int
@@ -102,7 +100,6 @@ class Membership:
         self._addresses = where.addresses
         self._labels = introduction.labels
         self._offers = introduction.offers
-        self._datasets = introduction.datasets
         self._taints = introduction.taints
         self._claims = claims
         self._bootstrap = where.bootstrap
@@ -187,7 +184,7 @@ class Membership:
             taints=self._taints,
             journals=self._claims.wanted(),
             hostname=self._name,
-            offers=structs.replace(self._offers, datasets=self._datasets()),
+            offers=self._offers(),
         )
 
 

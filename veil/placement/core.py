@@ -61,13 +61,16 @@ class Core:
     ) -> None:
         self.local = local
         self._reports = reports
+        self._capacity = capacity
         self.probes = PeerProbes(local)
         local.probes_confirm = self.probes.confirm
         self.renewals = RenewalSchedule(local)
         self.holdings = Holdings(local, journal.bindings, capacity, self.renewals, changed)
         self.own_pads = OwnPads(local)
-        self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
-        self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads, self.room.replica_ended)
+        self.room: RoomNews = RoomNews(local, lambda: self.candidate.rooms.of_guests(), lambda: not self.own_pads.problem)
+        self.candidate: Candidate = Candidate(
+            local, capacity, self.holdings, journal.counters, self.own_pads, self.room.replica_ended
+        )
         self.offers = WaitingOffers(local, self.candidate.on_offer)
         self.holders = KnownHolders(local, journal.single_runs)
         self.keys = KeyKeeper(local, self.holders)
@@ -211,6 +214,8 @@ class Core:
                 self.coordinator.on_held_elsewhere(sender, message)
             case waiting.TryAgain():
                 self.coordinator.backlog.room_appeared()
+            case waiting.RoomFor():
+                self.coordinator.backlog.room_appeared(message.object_id)
             case waiting.StillWaiting():
                 self.coordinator.handover.on_still_waiting(sender, message)
             case _:
@@ -378,11 +383,19 @@ class Core:
         self.renewals.status_changed(key, status)
         self.candidate.vacancies.status_changed(key, status)
         if status.phase in ("Succeeded", "Failed"):
+            self._report_room(key)
             self.holdings.has_ended(key)
 
     def release(self, key: ReplicaKey) -> Effects:
         self.candidate.vacancies.stopped(key)
+        self._report_room(key)
         return self._shown(self.holdings.stopped(key))
+
+    def _report_room(self, key: ReplicaKey) -> None:
+        """A node with a share reports the end of a replica itself. For other nodes the coordinator does."""
+        binding = self.holdings.get(key) if self.local.traits.share() is not None else None
+        if binding is not None and binding.state != "reserved" and key in self._capacity.promised():
+            self.candidate.room_freed(key.object_id)
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> Effects:
         """Ends a replica here, and leaves it to other nodes."""

@@ -38,7 +38,7 @@ from veil.wire.placement.rounds import (
 )
 from veil.wire.placement.silence import Answered, Silences, Silent, UnansweredRequest
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover, TakeoverKeyRequest
-from veil.wire.placement.waiting import StillWaiting, TryAgain
+from veil.wire.placement.waiting import RoomFor, StillWaiting, TryAgain
 from veil.wire.signed import Signed, open_signed
 
 ROUND_MESSAGES: dict[str, type[Message]] = {
@@ -87,6 +87,7 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Telemetry,
         TrialAnswer,
         TryAgain,
+        RoomFor,
         UnansweredRequest,
         Withheld,
     )

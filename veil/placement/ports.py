@@ -256,6 +256,10 @@ class CapacityPort(Protocol):
 
     def total(self) -> Figures: ...
 
+    def promised(self) -> Mapping[ReplicaKey, Figures]:
+        """Returns what each replica has taken."""
+        ...
+
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
         """Takes ``figures`` for ``key`` if they are free beside ``withheld``, or returns False. What ``key`` has is free."""
         ...

@@ -57,6 +57,8 @@ GONE = "Gone"
 REFUSED = "Refused"
 ORGANISATION_SERVED = "OrganisationServed"
 REGION_SERVED = "RegionServed"
+NOT_OWN = "NotOwn"
+NOT_PERMITTED = "NotPermitted"
 
 SPOILT = (TELEMETRY_MISSING, CIPHERTEXT_REUSED, BUDGET_EXHAUSTED)
 """What members withhold for because of some candidates, without which the next round can be decided."""

@@ -13,6 +13,7 @@ from veil.placement.ports import ReportPort
 from veil.placement.reasons import STOPPED
 from veil.placement.rules.eligibility import runs_once
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.reach import has_share
 from veil.placement.status.inbox import StatusInbox
 from veil.placement.trials import TrialAnswers
 from veil.types import PeerId, ReplicaKey
@@ -71,7 +72,10 @@ class StatusReader:
         before = self._leases.get(key)
         took_room = not _has_ended(before.status) if before is not None else renew.status.reason == STOPPED
         if acting and took_room and _has_ended(renew.status):
-            self._room.replica_ended()
+            if has_share(self._coordinator.local.view, sender):  # that node tells the others, as far as they may know
+                self._coordinator.backlog.room_appeared(key.object_id)
+            else:
+                self._room.replica_ended()
         self.renewals_heard += 1
         return self._coordinator.on_renew(sender, renew)
 

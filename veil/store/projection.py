@@ -70,6 +70,7 @@ from veil.types import Address, ClusterId, Digest, NamespaceId, ObjectId, PeerId
 from veil.wire import compatibility
 from veil.wire.compatibility import release_of
 from veil.wire.objects import Annex, Envelope
+from veil.wire.offers import ORGANISATION_LABEL
 from veil.wire.policy import least_version_in
 
 LATEST = "latest"
@@ -187,7 +188,7 @@ class Projection:
         self._revisions.update(writer.changed)
         for name in writer.changed:
             self._known.pop(name, None)
-        if {ORGANISATIONS.name, ORGANISATION_RECORDS.name} & writer.changed:
+        if {ORGANISATIONS.name, ORGANISATION_RECORDS.name, POLICY.name} & writer.changed:
             self._known.pop(NODES.name, None)
         if writer.touched or NAMESPACES.name in writer.changed:
             self._look_ahead(writer.touched)
@@ -415,6 +416,8 @@ class Projection:
             rows = [replace(row, origin=origins[row.operator]) if row.operator in origins else row for row in rows]
             names = {row[0]: row[1] for row in self._tables.scan(ORGANISATION_RECORDS)}
             rows = [replace(row, organisation_name=names[row.organisation]) if row.organisation in names else row for row in rows]
+            if compatibility.ORGANISATION_LABELS.is_in(least_version_in(self.policy())):
+                rows = [replace(row, labels=_with_organisation(row)) for row in rows]
             return NodeRows(_with_unique_names(sorted(rows, key=lambda row: row.registered_rv)))
 
         return self._once(NODES.name, "all", read)
@@ -557,6 +560,12 @@ class Projection:
     def tip(self) -> BlockRow | None:
         """The newest block here; None before the first."""
         return self._tip
+
+
+def _with_organisation(row: NodeRow) -> dict[str, str]:
+    """Returns the node's labels. An account that has not agreed to operate the node does not lend it its organisation's name."""
+    labels = {name: value for name, value in row.labels.items() if name != ORGANISATION_LABEL}
+    return labels | {ORGANISATION_LABEL: row.organisation_name or row.organisation} if row.confirmed_operator else labels
 
 
 def _with_unique_names(rows: list[NodeRow]) -> list[NodeRow]:

@@ -76,4 +76,6 @@ UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another net
 BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain bars an organisation from validating
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
+ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
+SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

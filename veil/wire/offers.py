@@ -22,6 +22,9 @@ RUNTIME_LABEL = "veil.dev/runtime."
 HOSTNAME_LABEL = "kubernetes.io/hostname"
 """The label that every node has of itself: its name."""
 
+ORGANISATION_LABEL = "veil.dev/organisation"
+"""The label with the name of a node's organisation, or else its account. The registry says it, not the node."""
+
 ARCH_LABEL = "kubernetes.io/arch"
 """The label for the processor that a node's containers run on, by the name that images have for it: amd64, arm64."""
 
@@ -39,6 +42,8 @@ class NodeOffers(ExtensibleMessage, frozen=True):
     ipc: bool = False
     nfs: bool = False
     ask_freely: bool = False
+    share: bool = False
+    """True if the node lends a fixed share. It then says ``ask_freely`` too, which older members know."""
     ports: tuple[tuple[UInt, UInt], ...] = ()
     """The ranges of host ports, by their first and their last port."""
     runtime_classes: tuple[str, ...] = ()

@@ -77,6 +77,8 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     """One of them must have signed each image that starts; empty for no such rule."""
     notice_s: Annotated[int, Meta(ge=0, le=NOTICE_MAX_S)] = NOTICE_S
     """How long a weaker limit waits, once the least version has notices (:mod:`veil.chain.events.notices`)."""
+    own_nodes_first: bool = False
+    """True if ``BinPack`` asks the nodes of a workload's own organisation before it asks all."""
 
     @property
     def has_channel(self) -> bool:
@@ -89,7 +91,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0))
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0), own_nodes_first=True)
 """The policy with which a registry begins."""
 
 
@@ -115,6 +117,7 @@ def write_policy(policy: ClusterPolicy) -> bytes:
         )
     if compatibility.EXTENSIBLE_FORMS.is_in(policy.least_version):
         return data
+    policy = replace(policy, own_nodes_first=False)  # only a preference, which such nodes do without
     for form in POLICY_FORMS:
         data = encode(form(**{name: getattr(policy, name) for name in form.__struct_fields__}))
         with suppress(WireInvalid):
@@ -192,6 +195,8 @@ def shown(policy: ClusterPolicy) -> dict[str, Any]:
         fields["leastVersion"] = version_text(policy.least_version)
     if policy.notice_s != NOTICE_S:
         fields["noticeSeconds"] = policy.notice_s
+    if policy.own_nodes_first:
+        fields["ownNodesFirst"] = True
     if policy.signers:
         fields["signers"] = [signer.shown for signer in policy.signers]
     return fields

@@ -11,8 +11,6 @@ from tests.e2e.cluster.names import IS_FOUNDED
 class Permission(StrEnum):
     """Each value is a line of `node.env`. A test names those that it needs in its mark `permitted`."""
 
-    ASK_FREELY = "VEIL_NODE_LABELS=veil.dev/ask-freely.{account}=yes"
-    """To choose a partner's node, keep data there, or place more than the hourly limit (docs/concepts/placement.md)."""
     GIT_FOLDERS = "VEIL_GIT_PATHS={temporary}"
     LOCAL_REGISTRY = "VEIL_REGISTRY_HOSTS=127.0.0.1,localhost"
     BACKUP_FOLDER = "VEIL_BACKUP_FOLDERS={cluster}/backups"
@@ -21,7 +19,7 @@ class Permission(StrEnum):
 
 def permit(cluster: Cluster, permissions: Iterable[Permission], temporary: Path) -> None:
     """Returns when all nodes accept work with these. A plain cluster has all but the shared folder from its start."""
-    values = {"account": cluster.owner, "temporary": temporary, "cluster": cluster.directory}
+    values = {"temporary": temporary, "cluster": cluster.directory}
     lines = {permission.format(**values) for permission in permissions if IS_FOUNDED or permission is Permission.SHARED_FOLDER}
     files = [Path(node["directory"], "node.env") for node in cluster.members.values()]
     if not (missing := lines - set(files[0].read_text().splitlines())):

@@ -16,7 +16,7 @@ from veil.store.backup_records import rules_name, state_name
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(300 * SLOWDOWN),
-    pytest.mark.permitted(Permission.ASK_FREELY, Permission.BACKUP_FOLDER),
+    pytest.mark.permitted(Permission.BACKUP_FOLDER),
 ]
 
 CLAIM = "pvc/data-notes-0"

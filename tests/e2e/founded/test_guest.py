@@ -1,6 +1,7 @@
-"""What a tenant meets among other organisations that have given it no permission."""
+"""What a tenant meets among other organisations that lend their shares on the default terms."""
 
 import json
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -9,7 +10,6 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.names import HOME, NODES, SECOND, THIRD
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded]
@@ -36,9 +36,17 @@ spec:
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
 """
 
-
-class NotYetSo(AssertionError):
-    """Only this is an expected failure. A command that fails, or a wait that gives up, fails the test."""
+SIZED = """
+apiVersion: veil.dev/v1alpha1
+kind: Workload
+metadata: {name: sized}
+spec:
+  replicas: %d
+  placement: {nodeSelector: %s}
+  template:
+    terminationGracePeriodSeconds: 0
+    containers: [{name: main, image: "busybox:1.36", command: [sleep, "1000"], resources: {requests: {memory: %dMi}}}]
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -67,42 +75,35 @@ def test_each_organisation_has_a_namespace_that_only_it_writes(cluster: Cluster,
         cluster.veil(*as_it, "delete", "-f", file)
 
 
-@pytest.mark.own_node
-def test_a_claim_that_waits_names_the_missing_permission(cluster: Cluster, tmp_path: Path) -> None:
-    (file := tmp_path / "pair.yaml").write_text(DATABASE)
-    cluster.veil("apply", "-f", str(file))
-    eventually(lambda: fates(cluster) == {HOME, "PermissionNeeded"}, timeout_s=60, what="one replica runs, and one waits")
-
-    def explanation() -> str:
-        return " ".join(text.split()) if "PermissionNeeded" in (text := cluster.veil("why", "workload/pair").stdout) else ""
-
-    text = eventually(explanation)
-    for words in (SECOND, THIRD, Permission.ASK_FREELY.format(account=cluster.owner).partition("=")[2]):
-        assert words in text
-    assert "room" not in text
-
-
-@pytest.mark.permitted(Permission.ASK_FREELY)
-def test_with_that_permission_both_partners_keep_data(cluster: Cluster, tmp_path: Path) -> None:
+def test_both_partners_keep_data(cluster: Cluster, tmp_path: Path) -> None:
     (file := tmp_path / "pair.yaml").write_text(DATABASE.replace("pair", "guests"))
     cluster.veil("apply", "-f", str(file))
     cluster.veil("rollout", "status", "workload/guests", "--timeout", PATIENCE)
     assert fates(cluster) == {SECOND, THIRD}
 
 
-@pytest.mark.xfail(strict=True, raises=NotYetSo, reason="a node offers all that is free, so choosing it would reveal its load")
 @pytest.mark.parametrize("label", ["kubernetes.io/hostname", "veil.dev/organisation"])
 def test_a_tenant_chooses_one_partner(cluster: Cluster, manifest: Callable[..., Path], label: str) -> None:
     placement = json.dumps({"nodeSelector": {label: SECOND}})
     cluster.veil("apply", "-f", str(manifest("chosen", extra=f"  placement: {placement}")))
-    if (fate := eventually(lambda: fates(cluster) & {SECOND, "FewCandidates", "NoCandidates"})) != {SECOND}:
-        raise NotYetSo(fate)
+    assert eventually(lambda: fates(cluster) & {*NODES, "FewCandidates", "NoCandidates"}) == {SECOND}
 
 
-@pytest.mark.xfail(strict=True, raises=NotYetSo, reason="sysinfo(2) answers for the whole machine")
-def test_a_guest_does_not_read_the_lenders_memory(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    cluster.veil("apply", "-f", str(manifest("curious")))
-    cluster.veil("wait", "workload/curious", "--for=condition=Available", "--timeout", PATIENCE)
-    printed = cluster.veil("exec", "workload/curious", "--", "free", "-k").stdout
-    if str(psutil.virtual_memory().total // 1024) in printed.split():
-        raise NotYetSo(printed)
+def test_what_fits_for_a_guest_does_not_follow_the_owners_load(cluster: Cluster, tmp_path: Path) -> None:
+    as_owner = ("--kubeconfig", cluster.status()["organisations"][1]["kubeconfig"])
+    unit_mib = psutil.virtual_memory().total // len(NODES) // 12 >> 20
+    (question := tmp_path / "question.yaml").write_text(SIZED % (16, json.dumps({"veil.dev/organisation": SECOND}), unit_mib))
+    (load := tmp_path / "load.yaml").write_text(SIZED % (1, "{}", 2 * unit_mib))
+
+    def fitting() -> int:
+        answer = cluster.veil("fits", "-f", str(question), "--timeout", PATIENCE, check=False).stdout
+        return int(re.findall(r"(\d+) of 16 replicas fit", answer)[0])
+
+    before = fitting()
+    cluster.veil(*as_owner, "apply", "-f", str(load))
+    try:
+        cluster.veil(*as_owner, "wait", "workload/sized", "--for=condition=Available", "--timeout", PATIENCE)
+        assert [node for node, containers in cluster.all_containers().items() if containers] == [SECOND], "own nodes come first"
+        assert 4 <= fitting() == before <= 6
+    finally:
+        cluster.veil(*as_owner, "delete", "-f", str(load))

@@ -124,7 +124,7 @@ def test_a_task_runs_in_a_slot_of_the_pool(cluster: Cluster, tmp_path: Path) -> 
         assert (len(cluster.get("instances")), places(cluster)) == (2, 1)
 
 
-@pytest.mark.permitted(Permission.SHARED_FOLDER, Permission.ASK_FREELY)
+@pytest.mark.permitted(Permission.SHARED_FOLDER)
 def test_a_task_of_the_pipeline_reads_the_shared_folder(cluster: Cluster, tmp_path: Path) -> None:
     """The slot is made smaller: on two cores, none of three nodes has a whole one."""
     if cluster.runtime != "containerd":

@@ -12,7 +12,6 @@ import yaml
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.full_rounds import is_checked, place_until
 from tests.e2e.cluster.names import HOME
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
@@ -39,7 +38,6 @@ def test_replicas_that_are_kept_apart_are_on_three_nodes(cluster: Cluster) -> No
 
 
 @pytest.mark.own_node
-@pytest.mark.permitted(Permission.ASK_FREELY)
 def test_a_fourth_replica_finds_no_node_of_its_own(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     file = with_placement(manifest("four", replicas=4), antiAffinity=True)
     cluster.veil("apply", "-f", file)
@@ -96,7 +94,6 @@ def trials(cluster: Cluster, node: str) -> list[str]:
 
 
 @pytest.mark.own_node
-@pytest.mark.permitted(Permission.ASK_FREELY)
 def test_questions_are_counted_and_start_nothing(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     files = [
         manifest("small", replicas=2),

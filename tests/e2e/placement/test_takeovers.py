@@ -8,10 +8,9 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e]
 
 LABEL = "takeovers"
 

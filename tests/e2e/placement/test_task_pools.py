@@ -9,13 +9,12 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
 from tests.e2e.cluster.names import NAMESPACE, SECOND, THIRD
-from tests.e2e.cluster.permissions import Permission
 from tests.waiting import eventually
 from veil.client.api import ApiClient
 from veil.client.kinds import JOBS, PODS, Obj
 from veil.client.kubeconfig import load
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.ASK_FREELY)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 WORK = {"name": "work", "persistentVolumeClaim": {"claimName": "pooled"}}
 LABELS = {"app": "pooled"}

@@ -10,6 +10,7 @@ from tests.unit.docs.pages import DOCS, PAGES, ROOT
 
 POINTERS = {
     "how-to/back-up-a-node.md",
+    "how-to/keep-a-secret-reserve.md",
     "how-to/publish-a-port.md",
     "how-to/pull-from-a-private-registry.md",
     "how-to/run-a-node-as-a-service.md",

@@ -288,7 +288,7 @@ SIXTEEN = dict.fromkeys("abcdefghijklmnop", "x")
 
 
 async def test_a_node_writes_the_released_form_until_all_nodes_read_the_present_one(world: World, tmp_path: Path) -> None:
-    made, chain, addresses = membership(world, tmp_path, offers=NodeOffers(ports=((80, 80),)))
+    made, chain, addresses = membership(world, tmp_path, offers=lambda: NodeOffers(ports=((80, 80),)))
     world.register(world.identity)
     await made.sync()
     world.write(lambda writer: writer.put_policy(write_policy(NEW_CLUSTER)))
@@ -299,7 +299,7 @@ async def test_a_node_writes_the_released_form_until_all_nodes_read_the_present_
 
 
 async def test_a_node_says_its_architecture_once_all_nodes_go_by_it(world: World, tmp_path: Path) -> None:
-    made, chain, _ = membership(world, tmp_path, labels=SIXTEEN, offers=NodeOffers(architecture="arm64"))
+    made, chain, _ = membership(world, tmp_path, labels=SIXTEEN, offers=lambda: NodeOffers(architecture="arm64"))
     world.register(world.identity)
     for least in ((0, 5, 0), (0, 6, 0)):
         policy = write_policy(structs.replace(NEW_CLUSTER, least_version=least))

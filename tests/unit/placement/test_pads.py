@@ -163,7 +163,7 @@ def test_nothing_counts_under_another_nodes_pad_or_none(pair) -> None:
 def test_cover_looks_like_telemetry_and_uses_up_no_pad(pair) -> None:
     pair.hold()
     parts = pair.own.local.epoch
-    cover = pair.own.cover(parts, FREE)
+    cover = pair.own.cover(parts)
     told = pair.own.tell(parts, FREE, 0.5)
     assert len(cover) == len(told.sent)
     assert decode(told.sent, Difference).place == bytes(2)

@@ -236,6 +236,7 @@ messages:
     veil/silent.1: "0.8.0"
     veil/silences.1: "0.8.0"
     veil/try-again.1: "0.8.0"
+    veil/room-for.1: "0.9.0"
     veil/still-waiting.1: "0.8.0"
     veil/round-queue.1: "0.8.0"
     veil/round-admission.1: "0.8.0"

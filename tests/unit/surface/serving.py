@@ -29,10 +29,10 @@ from veil.config import OidcSettings
 from veil.identity import Identity
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import task_pools
-from veil.node.conditions.exposure import Exposure
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
+from veil.node.free_room.exposure import Exposure
 from veil.node.gitops.previews import Previews
 from veil.node.peers.auditing import Auditing
 from veil.objects.agreed import key_epoch

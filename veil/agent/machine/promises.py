@@ -5,10 +5,10 @@ ends by itself; one whose leaf is appended stays until its Instance is gone.
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 
-from veil.types import Clock, Figures
+from veil.types import Clock, Figures, ReplicaKey
 
 NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
@@ -32,8 +32,8 @@ class PromisedCapacity(ABC):
     def __init__(self, clock: Clock, *, closed: Callable[[], bool], instances_max: int) -> None:
         self._clock = clock
         self._closed = closed
-        self._promises: dict[Hashable, _Promise] = {}
-        self._expired: dict[Hashable, _Promise] = {}
+        self._promises: dict[ReplicaKey, _Promise] = {}
+        self._expired: dict[ReplicaKey, _Promise] = {}
         self.off_duty = False
         """True while the node is closed because its operator's hours are over."""
         self._instances_max = instances_max
@@ -54,6 +54,11 @@ class PromisedCapacity(ABC):
         """How much CPU is promised to all Instances together."""
         return sum(promise.figures.cpu_milli for promise in self._promises.values())
 
+    def promised(self) -> Mapping[ReplicaKey, Figures]:
+        """Returns what is promised to each."""
+        self._expire()
+        return {key: promise.figures for key, promise in self._promises.items()}
+
     @abstractmethod
     def total(self) -> Figures:
         """Returns all that the node was given."""
@@ -62,7 +67,7 @@ class PromisedCapacity(ABC):
     def free(self) -> Figures:
         """Returns what one more Instance may have; nothing while closed."""
 
-    def reserve(self, key: Hashable, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
+    def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
         """Promise ``figures`` to ``key`` for ``ttl_s``. False if they are not free beside ``withheld``, or while closed or full.
 
         Repeating it for a key replaces its promise; a confirmed one stays confirmed.
@@ -81,17 +86,17 @@ class PromisedCapacity(ABC):
         self._promises[key] = _Promise(figures, None if confirmed else self._clock.monotonic_s() + ttl_s)
         return True
 
-    def confirm(self, key: Hashable) -> None:
+    def confirm(self, key: ReplicaKey) -> None:
         """Keep the promise until it is released, also one that has expired: what is bound here counts, whether it fits or not."""
         if (promise := self._promises.get(key) or self._expired.pop(key, None)) is not None:
             promise.expires_s = None
             self._promises[key] = promise
 
-    def restore(self, key: Hashable, figures: Figures, ttl_s: float | None = None) -> None:
+    def restore(self, key: ReplicaKey, figures: Figures, ttl_s: float | None = None) -> None:
         """Promises again what was promised before, whether it fits or not: for ``ttl_s``, or until it is released."""
         self._promises[key] = _Promise(figures, None if ttl_s is None else self._clock.monotonic_s() + ttl_s)
 
-    def release(self, key: Hashable) -> None:
+    def release(self, key: ReplicaKey) -> None:
         """Frees the room that was promised to ``key``. Unknown keys are fine."""
         self._promises.pop(key, None)
         self._expired.pop(key, None)

@@ -20,6 +20,7 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
     Each bit halves the possible range. The bits are simulated for the worst party and an unchanged load, and the counts are up
     to a minute old. Run the command with the node's own kubeconfig or --dir.
 
+    Only rounds in which the node lent whatever is free are counted: a fixed share (`veil lend`) reveals nothing of the load.
     Rounds from before the reserve count as without one. The counts restart with an empty journal, and leave out what an
     organisation sees of others' rounds.
     """
@@ -40,6 +41,11 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
         (names.get(one["organisation"], one["organisation"]), one["rounds"], f"{one['knownBits']} of {shown['allBits']} bits")
         for one in shown["organisations"]
     ]
+    if shown.get("fixedShare"):
+        click.echo("this node lends a fixed share, so its answers reveal nothing of its owner's load")
+        if not rows:
+            return
+        click.echo("from the time when it lent whatever was free:")
     click.echo(
         "\n".join(columns(("ORGANISATION", "ROUNDS", "CAN KNOW"), rows)) if rows else "no rounds of other organisations yet"
     )

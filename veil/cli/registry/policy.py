@@ -124,6 +124,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
     type=click.IntRange(0, 1_000_000),
     help="how many replicas an organisation may offer to other operators' nodes in an hour; 0 for no limit",
 )
+@click.option("--own-nodes-first", type=bool, metavar="yes|no", help="let BinPack try an organisation's own nodes first")
 @click.option(
     "--channel",
     type=CHANNEL,

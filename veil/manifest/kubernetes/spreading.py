@@ -12,11 +12,11 @@ from veil.manifest.placement import rule
 from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.apart import SKEW_MAX
-from veil.wire.offers import HOSTNAME_LABEL
+from veil.wire.offers import HOSTNAME_LABEL, ORGANISATION_LABEL
 
 CONSTRAINTS = "topologySpreadConstraints"
 
-KEYS = {"Organisation": "veil.dev/organisation", "Region": "topology.kubernetes.io/region", "Node": HOSTNAME_LABEL}
+KEYS = {"Organisation": ORGANISATION_LABEL, "Region": "topology.kubernetes.io/region", "Node": HOSTNAME_LABEL}
 """Maps what replicas can be kept apart by to its topologyKey."""
 
 _DOMAINS = {key: by for by, key in KEYS.items()}

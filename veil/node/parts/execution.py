@@ -5,10 +5,11 @@ from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.agent.machine.secret_reserve import SecretReserve, load_reserve
+from veil.lending.hours import is_open
 from veil.node.allowed_images import AllowedImages
-from veil.node.conditions.exposure import Exposure, other_organisations
 from veil.node.draining import Draining
+from veil.node.free_room.exposure import Exposure, other_organisations
+from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
@@ -18,7 +19,7 @@ from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.parts.pod_hosting import PodHosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
-from veil.placement.rules.policies import Traits
+from veil.placement.rules.policies import OWNER, Traits
 from veil.placement.service import Participant, PlacementService, PlacementStorage
 from veil.placement.settings import PRESETS
 from veil.pods.namespace import KubernetesNamespace
@@ -26,7 +27,7 @@ from veil.signatures.signers import read_signer
 from veil.signatures.verifier import SignatureVerifier
 from veil.store.pads import PadFiles
 from veil.store.transcripts import Transcripts
-from veil.types import Figures, ObjectId
+from veil.types import Figures, ObjectId, namespace_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +53,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         base.settings.directory, base.identity.seed, base.settings.secret_reserve_percent, hosting.capacity.total
     )
     strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
-    exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers)
+    exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers, lambda: base.lending.share is not None)
     placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
     draining = Draining(
         placement,
@@ -102,6 +103,15 @@ def _placement(
     def withheld(workload: ObjectId) -> Figures | None:
         return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
 
+    def answered(workload: ObjectId) -> None:
+        if base.lending.share is None:
+            exposure.answered(workload, with_reserve=withheld(workload) is not None)
+
+    def borrower(workload: ObjectId) -> str | None:
+        if state.viewpoint.owns(workload):
+            return OWNER
+        return state.guests.organisation(workload) if state.view.access.owners(namespace_of(workload)) else None
+
     return PlacementService(
         node=Participant(
             identity=base.identity,
@@ -118,12 +128,17 @@ def _placement(
                 latencies_ms=dict(settings.latencies_ms),
                 quota=settings.quota,
                 owners=_allowed_owners(base),
-                accepts=lambda workload: hosting.accepts(workload) and signed.accepts(workload),
+                accepts=lambda workload: state.guests.admits(workload) and hosting.accepts(workload) and signed.accepts(workload),
                 gives=hosting.gives,
                 refuses=hosting.refuses,
                 overhead_bytes=base.classes.overhead_bytes,
+                share=hosting.lent,
+                borrower=borrower,
+                quota_of=state.guests.quota,
+                keeps_data=state.guests.may_keep_data,
+                terms=lambda: (base.lending.terms, is_open(base.lending.terms.hours, base.clock.now_s())),
                 withheld=withheld,
-                answered=lambda workload: exposure.answered(workload, with_reserve=withheld(workload) is not None),
+                answered=answered,
             ),
         ),
         storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),

@@ -9,6 +9,7 @@ from veil.node.conditions.health import Condition
 from veil.node.instances.slots import Slots
 from veil.node.loop import Periodic
 from veil.placement.ports import CapacityPort
+from veil.placement.rules.policies import LentShare
 from veil.services.supervisor import CarrierSupervisor
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
@@ -48,6 +49,10 @@ class Hosting(Protocol):
     @property
     def services(self) -> CarrierSupervisor | None:
         """None where Instances have no network of this node's."""
+        ...
+
+    def lent(self) -> LentShare | None:
+        """Returns the share as it is now; None if the node lends whatever is free."""
         ...
 
     def accepts(self, workload: ObjectId) -> bool:

@@ -42,6 +42,7 @@ from veil.node.runtimes import (
     refuses_strangers,
     registries_of,
 )
+from veil.placement.rules.policies import LentShare
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.ports import Runtime
 from veil.types import ObjectId, ReplicaKey
@@ -131,8 +132,14 @@ class MachineHosting:
             limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
             measure=lambda path: measure_machine(path, gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
             closed=lambda: bool(self._pressures.active),
-            disk_taken=lambda: disk_in_use_bytes(directory) - self.agent.disk_within_requests_bytes,
+            disk_taken=self._disk_taken_bytes,
         )
+
+    def _disk_taken_bytes(self) -> int:
+        """Returns what is in use of the host's disk, beside promises and the share, which placement takes off by itself."""
+        share = self._base.lending.share
+        lent_bytes = min(share.disk_bytes, self.agent.guest_disk_use.file_bytes) if share else 0
+        return disk_in_use_bytes(self._base.settings.directory) - self.agent.disk_within_requests_bytes - lent_bytes
 
     def _guest_disk(self) -> guest_disk.GuestDisk:
         settings, lending = self._base.settings, self._base.lending
@@ -144,7 +151,19 @@ class MachineHosting:
 
     @property
     def offers(self) -> NodeOffers:
-        return structs.replace(self._offers, datasets=self._datasets.offers(self._base.chain.cluster))
+        offers = structs.replace(self._offers, datasets=self._datasets.offers(self._base.chain.cluster))
+        return offers if self._base.lending.share is None else structs.replace(offers, share=True, ask_freely=True)
+
+    def lent(self) -> LentShare | None:
+        if (share := self._base.lending.share) is None:
+            return None
+        disk = self.agent.guest_disk_use
+        return LentShare(
+            size=share,
+            disk_taken_bytes=disk.unpromised_bytes,
+            closed=self.capacity.off_duty or disk.is_closed,
+            instances_max=self._base.settings.instances,
+        )
 
     def accepts(self, workload: ObjectId) -> bool:
         return not refuses_strangers(self._base.settings, self._runtime) or self._owns(workload)

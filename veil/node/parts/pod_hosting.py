@@ -78,6 +78,9 @@ class PodHosting:
         self.meter = self.agent.meter
         self._tasks: list[asyncio.Task[None]] = []
 
+    def lent(self) -> None:
+        """Placeholders give way to the cluster's own pods, so the room of a Kubernetes member is never fixed."""
+
     def accepts(self, workload: ObjectId) -> bool:
         return self._trial.is_isolating or self._state.viewpoint.owns(workload)
 

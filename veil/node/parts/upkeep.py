@@ -159,8 +159,7 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         introduction=Introduction(
             name=settings.name,
             labels=dict(settings.labels),
-            offers=work.hosting.offers,
-            datasets=lambda: work.hosting.offers.datasets,
+            offers=lambda: work.hosting.offers,
             taints=dict(settings.taints),
             agreed=agreed,
             abstains=lambda: keys.epochs.abstains,

@@ -127,33 +127,34 @@ class Autoscalers:
         """``promised``: the replicas that other autoscalers of the namespace are about to add."""
         workload = target.workload
         namespace, replicas = workload["metadata"]["namespace"], workload["spec"]["replicas"]
-        is_counted = self._is_counted(workload)
+        is_counted, has_other_nodes = self._limits_on(workload)
         if memory.unsure is not None and memory.unsure[1] == replicas:
             self._note_step(namespace, memory, replicas - memory.unsure[0], is_counted, now_s)
         memory.unsure = None
         everything = self._store.list("Instance", namespace)
         instances = [one for one in everything if one["spec"]["workload"] == workload["metadata"]["name"]]
         figures = {name: use for one in instances if (use := used.get((namespace, name := one["metadata"]["name"])))}
-        is_spent = any((one.get("status") or {}).get("reason") == HOURLY_LIMIT for one in everything)
-        room = 0 if is_spent else max(0, self._budgets[namespace].room(now_s) - promised)
+        is_limited = _any_at_limit(instances) or (is_counted and not has_other_nodes)
+        room = 0 if _any_at_limit(everything) else max(0, self._budgets[namespace].room(now_s) - promised)
         seen = ScaledWorkload(
             replicas=replicas,
             requests=target.requests,
             loads=loads_of(replicas, instances, figures, memory.counts, now_s),
             waiting=waiting_of(replicas, instances),
-            room=room if is_counted else None,
+            room=room if is_limited else None,
         )
         decision = decide(autoscaler["spec"], seen, memory.history, now_s)
         memory.history, memory.counts = decision.history, counts_of(instances, figures, now_s)
         return _Look(autoscaler, workload, memory, decision, is_counted)
 
-    def _is_counted(self, workload: Obj) -> bool:
-        """True if the committee counts the workload's replicas against the hourly limit."""
+    def _limits_on(self, workload: Obj) -> tuple[bool, bool]:
+        """Returns whether the workload may run on nodes to which the hourly limit applies, and whether on others."""
         of = object_id(workload["metadata"]["namespace"], workload["metadata"]["name"])
         found = anchored(self._view, of)
         if found is None or not self._view.policy().replicas_per_hour:
-            return False
-        return not strangers_of(self._view, of).isdisjoint(eligible(self._view, found.envelope))
+            return False, True
+        able, strangers = eligible(self._view, found.envelope), strangers_of(self._view, of)
+        return bool(able & strangers), bool(able - strangers)
 
     def _note_step(self, namespace: str, memory: _Memory, change: int, is_counted: bool, now_s: float) -> None:
         memory.history = memory.history.with_step(change, now_s)
@@ -192,3 +193,7 @@ def _inherited(autoscaler: Obj) -> ScalingHistory:
     with suppress(KeyError, ValueError):
         return replace(history, unknown_step_s=datetime.fromisoformat(autoscaler["status"]["lastScaleTime"]).timestamp())
     return history
+
+
+def _any_at_limit(instances: list[Obj]) -> bool:
+    return any((instance.get("status") or {}).get("reason") == HOURLY_LIMIT for instance in instances)

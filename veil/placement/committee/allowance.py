@@ -1,6 +1,7 @@
 """Limits how many replicas of an organisation strangers' nodes are asked about: each member counts what it decrypts itself.
 
-Namespaces and accounts cost nothing to make, so neither has an allowance of its own.
+Namespaces and accounts cost nothing to make, so neither has an allowance of its own. Shares hide the load by themselves: they
+have only a cap that protects the keys.
 """
 
 from collections.abc import Sequence
@@ -9,9 +10,13 @@ from veil.placement.local import Local
 from veil.placement.ports import AskedTable, ClusterView
 from veil.placement.rules.company import strangers_of
 from veil.placement.rules.eligibility import circuit_of, marks_asked
+from veil.placement.rules.reach import RoundReach, beyond, has_share
 from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Open
+
+SHARES_PER_HOUR = 1000
+"""How many replicas of an organisation the shares of others are asked about in an hour. A million decisions then last 40 days."""
 
 
 def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:
@@ -26,20 +31,20 @@ def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:
 
 
 class Allowance:
-    """Counts an organisation's replicas against its hourly limit; a round that asks no strangers counts nothing."""
+    """Counts an organisation's replicas against its hourly limit; only rounds that ask strangers or shares count."""
 
     def __init__(self, local: Local, asked: AskedTable) -> None:
         self.local = local
         self._asked = asked
 
     def allows(self, opened: Open) -> bool:
-        per_hour, payer = self._per_hour(opened), payer_of(self.local.view, ObjectId(opened.object_id))
+        payer, per_hour = self._limit(opened)
         return per_hour == 0 or self._asked.allows(payer, _replicas(opened), per_hour, self.local.wall_s(), self._marks(opened))
 
     def take(self, opened: Open) -> None:
         """Counts the round's replicas against the hourly limit. Raises StorageUnavailable."""
-        if per_hour := self._per_hour(opened):
-            payer = payer_of(self.local.view, ObjectId(opened.object_id))
+        payer, per_hour = self._limit(opened)
+        if per_hour:
             self._asked.take(payer, _replicas(opened), per_hour, self.local.wall_s(), self._marks(opened))
 
     def _marks(self, opened: Open) -> int | None:
@@ -48,12 +53,17 @@ class Allowance:
         circuit = circuit_of(parts.key_epoch, opened.circuit) if parts and parts.key_epoch.seals_marks else None
         return marks_asked(circuit, len(opened.candidates)) if circuit else None
 
-    def _per_hour(self, opened: Open) -> int:
-        """Returns the hourly limit for this round; 0 when the round is not counted."""
-        per_hour = self.local.view.policy().replicas_per_hour
-        if per_hour == 0 or strangers_of(self.local.view, ObjectId(opened.object_id)).isdisjoint(map(PeerId, opened.candidates)):
-            return 0
-        return per_hour
+    def _limit(self, opened: Open) -> tuple[bytes, int]:
+        """Returns the allowance that this round takes from, and its hourly limit; 0 when the round is not counted."""
+        view, workload, asked = self.local.view, ObjectId(opened.object_id), set(map(PeerId, opened.candidates))
+        payer, per_hour = payer_of(view, workload), view.policy().replicas_per_hour
+        if per_hour == 0 or view.asker(workload).free:
+            return payer, 0
+        if asked & strangers_of(view, workload):
+            return payer, per_hour
+        if any(has_share(view, peer) for peer in asked & beyond(view, workload, RoundReach.OWN)):
+            return sha256(b"veil/shares.1" + payer)[:16], max(per_hour, SHARES_PER_HOUR)
+        return payer, 0
 
 
 def _replicas(opened: Open) -> Sequence[ReplicaKey]:

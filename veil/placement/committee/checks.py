@@ -29,6 +29,7 @@ from veil.placement.rules.eligibility import (
 from veil.placement.rules.mark_counts import marks_max
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.reach import NARROW, out_of_reach
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire import compatibility
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
@@ -221,6 +222,7 @@ def candidates_are_complete(case: Case) -> Objection | None:
     listed = tuple(PeerId(peer) for peer in case.open.candidates)
     able = eligible(case.local.view, found.envelope)
     able -= excluded_nodes(case.local.view.nodes(), able, case.exclusions)
+    able -= out_of_reach(case.local.view, found.object_id, case.exclusions)
     profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
     circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
     view, opened = case.local.view, case.open
@@ -246,7 +248,8 @@ def candidates_have_company(case: Case) -> Objection | None:
     """Objects if the round asks a few strangers without their permission, which may not be in this member's view yet."""
     object_id = ObjectId(case.open.object_id)
     found = anchored(case.local.view, object_id)
-    if found is None or has_company(case.local.view, object_id, found.envelope):
+    asks_no_stranger = any(exclusion.reason in NARROW for exclusion in case.exclusions)
+    if found is None or asks_no_stranger or has_company(case.local.view, object_id, found.envelope):
         return None
     message = "the workload selects few nodes of other organisations, without their permission"
     return Objection(reasons.FEW_CANDIDATES, message, wait=True)

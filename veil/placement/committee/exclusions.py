@@ -17,7 +17,8 @@ from veil.placement import reasons
 from veil.placement.local import Local
 from veil.placement.refusals import is_refusal, lacks_room
 from veil.placement.rules.apart import LEFT_OUT_AS
-from veil.types import Digest, PeerId, RoundId
+from veil.placement.rules.reach import NARROW, beyond
+from veil.types import Digest, ObjectId, PeerId, RoundId
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Exclusions, Open, Withheld
 from veil.wire.signed import Signed, open_signed
 
@@ -58,6 +59,8 @@ def is_founded(
     """True unless this member knows better than the exclusion says, or would have to know of its reason and does not."""
     if exclusion.reason == reasons.GONE:
         return local.is_gone(PeerId(exclusion.peer))
+    if exclusion.reason in NARROW:
+        return exclusion.peer in beyond(local.view, ObjectId(opened.object_id), NARROW[exclusion.reason])
     if exclusion.reason in LEFT_OUT_AS.values():
         return isinstance(opened, DrawnOpen)  # only such a round is judged for company; the number of these is checked apart
     earlier = known.get(RoundId(exclusion.round))

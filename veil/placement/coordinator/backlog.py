@@ -17,6 +17,7 @@ from veil.placement.ports import WantedReplica
 from veil.placement.rules.draws import DRAWS_AHEAD_MAX
 from veil.placement.rules.mark_counts import AFTER_BACK_OFF, NO_PROGRESS, PlacementProgress
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.reach import RoundReach
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import Exclusion
 
@@ -51,6 +52,8 @@ class BacklogEntry:
     decisions: int = 0
     """How many decisions the present attempt has taken since it last placed a replica."""
     pause: Pause | None = None
+    news_s: float = float("-inf")
+    """When news of room for it last came."""
     left_out: dict[PeerId, Exclusion] = field(default_factory=dict)
     """Nodes that are not asked until the back-off is over, each with its reason: it refused, or committed and did not deliver."""
     insisted: set[PeerId] = field(default_factory=set)
@@ -69,6 +72,10 @@ class BacklogEntry:
     """The last refusal since the back-off that the user should hear of, where marks are sealed."""
     search: RoomSearch = field(default_factory=RoomSearch)
     """Which nodes the next attempt asks, where it cannot ask all."""
+    reach: RoundReach | None = None
+    """How far the present attempt reaches; None before it begins."""
+    limit: RoundFailure | None = None
+    """The limit that has narrowed the present attempt."""
     setting: object = None
     """Says what the last outcome depended on; when it changes, a new attempt is due."""
 
@@ -84,7 +91,7 @@ class Backlog:
         """The entries that may lack a holder. Only these cost a tick anything."""
         self._serials = count()
         self._news_s = float("-inf")
-        """When news of room last came."""
+        """When news of room for all last came."""
 
     def __contains__(self, key: ReplicaKey) -> bool:
         return key in self._entries
@@ -127,7 +134,7 @@ class Backlog:
         for entry in sorted(due, key=lambda entry: (entry.due_s, entry.serial)):
             key = entry.wanted.key
             left_out = frozenset((peer, why.round) for peer, why in entry.left_out.items())
-            attempt = (entry.optimistic, entry.relaxed, entry.progress)
+            attempt = (entry.optimistic, entry.relaxed, entry.progress, entry.reach, entry.limit is None)
             alike = (key.object_id, key.generation, left_out, frozenset(entry.insisted), attempt)
             groups.setdefault(alike, []).append(entry)
         return list(groups.values())
@@ -164,7 +171,7 @@ class Backlog:
             soonest_s = now + max(least_s, settings.backoff_min_s)
             pause = Pause(credit, max(soonest_s, credit.allows_at_s(decisions, settings, by_timer=False)))
             due_s = max(due_s, credit.allows_at_s(decisions, settings, by_timer=True))
-            if self._news_s > min(entry.due_s for entry in group):  # it came during the attempt
+            if max(entry.news_s for entry in group) > min(entry.due_s for entry in group):  # it came during the attempt
                 due_s = min(due_s, pause.earliest_s)
         elif pause is not None:
             pause = Pause(pause.credit, max(pause.earliest_s, now + max(least_s, settings.backoff_min_s)))
@@ -187,12 +194,17 @@ class Backlog:
         pause_s: float = min(most_s, self.local.settings.backoff_min_s * 2**attempts)
         return pause_s * (0.75 + 0.5 * self.local.random.bytes(1)[0] / 255)
 
-    def room_appeared(self) -> None:
-        """Brings the next attempts forward, as far as each replica has credit."""
-        self._news_s = self.local.now()
+    def room_appeared(self, workload: bytes | None = None) -> None:
+        """Brings the next attempts forward, as far as each replica has credit: all, or those of one ``workload``."""
+        now = self.local.now()
+        if workload is None:
+            self._news_s = now
         for entry in self._entries.values():
+            if workload not in (None, entry.wanted.object_id):
+                continue
+            entry.news_s = now
             if entry.pause is not None:
-                entry.due_s = min(entry.due_s, max(self._news_s, entry.pause.earliest_s))
+                entry.due_s = min(entry.due_s, max(now, entry.pause.earliest_s))
 
     def inherit(self, entry: BacklogEntry, pause: Pause, *, due_s: float, attempts: int, optimistic: bool) -> None:
         """Goes on with the pause that another coordinator began. News of room may have come here first."""
@@ -216,6 +228,13 @@ class Backlog:
         """Lets the next attempt begin now, and ask the nodes that only a preference left out."""
         for entry in group:
             entry.relaxed, entry.optimistic = True, False
+
+    def reach_anew(self, group: Sequence[BacklogEntry], reach: RoundReach, limit: RoundFailure | None) -> None:
+        """Lets the attempt go on now, with other nodes. A node that has refused gets no second offer."""
+        progress = PlacementProgress(refused=group[0].progress.refused) if group[0].progress.refused else NO_PROGRESS
+        for entry in group:
+            entry.reach, entry.limit, entry.progress, entry.optimistic = reach, limit, progress, limit is not None
+            entry.search = RoomSearch(is_retry=entry.search.is_retry)
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
         """Lets the next attempt begin now, and ask the nodes that members would not see left out."""
@@ -259,3 +278,4 @@ def _forgive(entry: BacklogEntry) -> None:
     entry.insisted.clear()
     entry.disputes, entry.refusal, entry.search = 0, None, entry.search.again()
     entry.optimistic = entry.relaxed = entry.spent = False
+    entry.reach = entry.limit = None

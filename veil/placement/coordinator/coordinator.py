@@ -19,9 +19,10 @@ from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.narrowing import NO_ROOM_APART, has_data
 from veil.placement.coordinator.notes import Notes
 from veil.placement.coordinator.openings import NO_NODE_LACKS, TOO_FEW_TOGETHER, RoundObstacle, RoundOpenings
-from veil.placement.coordinator.outcome import Accepted
+from veil.placement.coordinator.outcome import Accepted, RoundFailure
 from veil.placement.coordinator.pace import RoundPace
 from veil.placement.coordinator.quorum import MemberOrder
+from veil.placement.coordinator.reaches import SAME_FOR_ALL_NODES, Reaches
 from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.signatures import Countersignatures
@@ -96,6 +97,7 @@ class Coordinator:
         self._conditions = Conditions(local, leases)
         self._sites = SiteRefusals(local)
         self._openings = RoundOpenings(local, self._sites)
+        self._reaches = Reaches(local, self.backlog)
         host = SearchHost(
             backlog=self.backlog,
             leases=leases,
@@ -408,6 +410,7 @@ class Coordinator:
             return self._postpone(group, reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy")
         if len(members) < parts.key_epoch.threshold:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
+        self._reaches.begin(group, found)
         plan = self._openings.plan(group, parts.key_epoch, found, self._holders(found))
         if plan is NO_NODE_LACKS:
             self.backlog.reset_backoff(
@@ -628,16 +631,21 @@ class Coordinator:
         return effects
 
     def _postpone(self, group: list[BacklogEntry], reason: str, message: str, tally: Tally = NO_RULES) -> Effects:
-        """Backs off, unless only a preferred rule of ``tally`` stood between the replicas and further nodes."""
+        """Backs off, unless only their reach or a preferred rule of ``tally`` stood between the replicas and further nodes."""
         if reason == reasons.NO_NODE_FITS and tally.left_out != tally.strict.left_out:
             self.backlog.relax(group)
             return []
+        found = anchored(self.local.view, group[0].wanted.object_id)
+        if found is not None and self._reaches.go_on(group, found, RoundFailure(reason, message)):
+            return []
+        if (limit := group[0].limit) is not None and reason not in SAME_FOR_ALL_NODES:
+            reason, message = limit.reason, limit.message
         no_room = reason in (reasons.NO_NODE_FITS, reasons.CAPACITY_SHORT) and group[0].decisions and not group[0].refusal
         if reason == reasons.NO_NODE_FITS:
             reason, message = behind_no_room(group[0], message)
         if reason == reasons.NO_NODE_FITS and tally.barred({}, {}):
             reason, message = NO_ROOM_APART
-        if reason in NO_ROOM and (found := anchored(self.local.view, group[0].wanted.object_id)) is not None:
+        if reason in NO_ROOM and found is not None:
             reason, message = self._sites.told(found, group[0].wanted.replica) or (reason, message)
         key = group[0].wanted.key
         if (effects := self.groups.postpone(group, reason, message)) is None:

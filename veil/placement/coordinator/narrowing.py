@@ -11,6 +11,7 @@ from veil.placement.rules.apart import NO_RULES, Tally, excluded_nodes
 from veil.placement.rules.company import keeps_company, strangers_of
 from veil.placement.rules.eligibility import Anchored, eligible
 from veil.placement.rules.groups import is_group
+from veil.placement.rules.reach import out_of_reach
 from veil.types import PeerId
 from veil.wire.placement.rounds import CANDIDATES_MAX, Exclusion
 from veil.wire.steering import is_at
@@ -50,7 +51,7 @@ def narrowed(
     ask all nodes again, and the offers keep the rules. Exposed nodes have had their lot, and get none of these offers.
     """
     able = eligible(view, found.envelope)
-    asked = able - {PeerId(one.peer) for one in exclusions}
+    asked = able - {PeerId(one.peer) for one in exclusions} - out_of_reach(view, found.object_id, exclusions)
     if not found.envelope.apart or not asked or has_data(found, group[0]):
         return AskedNodes(asked, exclusions)
     rows = view.nodes()
@@ -65,7 +66,7 @@ def narrowed(
             obstacle = FEW_LEFT
         else:
             listed = [*exclusions, *tally.exclusions(asked)][:CANDIDATES_MAX]  # the offers keep the rules for any further domain
-            return AskedNodes(able - excluded_nodes(rows, able, listed), listed, tally)
+            return AskedNodes(asked - excluded_nodes(rows, able, listed), listed, tally)
     return AskedNodes(asked, exclusions, obstacle=obstacle)
 
 

@@ -22,6 +22,7 @@ from veil.placement.rules.company import has_company, keeps_company
 from veil.placement.rules.eligibility import Anchored, candidates_of, choose_circuit, eligible
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.reach import RoundReach, beyond
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.site_refusals import SiteRefusals
 from veil.types import PeerId, RoundId
@@ -73,11 +74,15 @@ class RoundOpenings:
             lacking = "has its datasets and matches" if found.envelope.datasets else "matches"
             nobody = reasons.NO_CANDIDATES, f"no Active node {lacking} what its placement asks for"
             return RoundObstacle(*self._sites.told(found, group[0].wanted.replica) or nobody)
-        if not has_company(view, found.object_id, found.envelope):
+        reach = group[0].reach or RoundReach.ALL
+        if reach is RoundReach.ALL and not has_company(view, found.object_id, found.envelope):
             return TOO_FEW_SELECTED
-        if found.envelope.steering.every_node and all(map(self.local.is_gone, able.difference(holders.values()))):
+        unreached = able & beyond(view, found.object_id, reach)
+        if found.envelope.steering.every_node and all(map(self.local.is_gone, able.difference(holders.values(), unreached))):
             return NO_NODE_LACKS
-        absent, most = self._exclusions(group[0], able), draws.places_max(epoch, profile)
+        absent, most = self._exclusions(group[0], able - unreached), draws.places_max(epoch, profile)
+        if unreached:
+            absent = [Exclusion(peer=min(unreached), reason=reach.value), *absent][:CANDIDATES_MAX]
         exact = len(able) >= EXACT_MIN and any(circuit.exact for circuit in epoch.circuits)
         nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most, exact=exact)
         if nodes.obstacle is not None:
@@ -87,7 +92,8 @@ class RoundOpenings:
         circuit = choose_circuit(epoch, profile, candidates=len(nodes.asked), replicas=len(group), marks=handout.marks)
         if circuit is None:
             return RoundObstacle(reasons.EPOCH_MISSING, "the key epoch has no circuit of the cluster's profile")
-        if nodes.asked <= handout.progress.refused:
+        served = handout.progress.taken if unreached and not handout.manner.again else {}
+        if nodes.asked <= handout.progress.refused.union(served):
             return RoundObstacle(reasons.NO_NODE_FITS, "no eligible node is left to ask", nodes.tally)
         if circuit.shape == "choose" and handout.manner.spread and not epoch.seals_marks:
             group = group[:1]

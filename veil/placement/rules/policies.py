@@ -56,6 +56,31 @@ _MANNERS = {
 }
 POLICIES = tuple(_MANNERS)
 
+OWNER = ""
+"""Stands for the node's own organisation among the borrowers."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LentShare:
+    """Describes a node's share at one moment. Guests can find out all of it, so none of it may follow the owner's load."""
+
+    size: Figures
+    disk_taken_bytes: int = 0
+    """What guests have on their disk beyond the promises."""
+    closed: bool = False
+    instances_max: int = 0
+    """How many replicas the whole node may have; 0 for any number."""
+
+    @property
+    def is_empty(self) -> bool:
+        """True if no container can run in it, not even one that asks for nothing."""
+        return not (self.size.cpu_milli and self.size.memory_bytes)
+
+    @property
+    def guests_max(self) -> int:
+        """How many of ``instances_max`` are the guests'."""
+        return 0 if self.is_empty else self.instances_max // 2
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traits:
@@ -79,8 +104,18 @@ class Traits:
     """Returns the rule of this node that refuses a workload's datasets or images. It is asked before anything about room."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0
     """What each container of a workload with that node selector takes of memory here, beside what it asks for."""
+    share: Callable[[], LentShare | None] = lambda: None
+    """Returns what the node lends; None if that is whatever is free."""
+    borrower: Callable[[ObjectId], str | None] = lambda workload: None
+    """Returns a workload's organisation, or OWNER; None if the chain does not say."""
+    quota_of: Callable[[str], Figures | None] = lambda borrower: None
+    """Returns how much of the share an organisation may hold; None for all of it."""
+    keeps_data: Callable[[ObjectId], bool] = lambda workload: True
+    """True if the operator lets the workload leave data here."""
+    terms: Callable[[], object] = lambda: None
+    """Returns a value that changes whenever the operator's terms let other guests in."""
     withheld: Callable[[ObjectId], Figures | None] = lambda workload: None
-    """Returns the secret reserve, unless the workload may use it. Every answer about room leaves it out."""
+    """Returns the secret reserve of a node without a share, unless the workload may use it."""
     answered: Callable[[ObjectId], None] = lambda workload: None
     """Is called once for each round that the node answers, for the operator's count."""
 

@@ -27,6 +27,7 @@ from veil.placement.rules.mark_counts import share_of
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.rooms import Room, Rooms
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds
@@ -34,6 +35,7 @@ from veil.placement.winner.marks import OwnMarks
 from veil.placement.winner.name_reuse import EnteredLives
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.own_rules import OwnRules
+from veil.placement.winner.owner_news import OwnerNews
 from veil.placement.winner.pads import OwnPads, RoundTelemetry
 from veil.placement.winner.recent_offers import RecentOffers
 from veil.placement.winner.vacancies import Vacancies
@@ -102,7 +104,10 @@ class Candidate:
         freed: Callable[[], None] = lambda: None,
     ) -> None:
         self.local = local
-        self.vacancies = Vacancies(local, capacity, holdings, freed)
+        self.rooms = Rooms(local, capacity)
+        self.vacancies = Vacancies(local, capacity, self.rooms, holdings, self.room_freed)
+        self._owner_news = OwnerNews(local, self.rooms)
+        self._freed = freed
         self._pads = pads
         self._capacity = capacity
         self._holdings = holdings
@@ -125,6 +130,13 @@ class Candidate:
     def waits_for_chain(self) -> bool:
         """True if an opening could not be answered yet."""
         return bool(self._unseen)
+
+    def room_freed(self, workload: ObjectId) -> None:
+        """Has those told who can use the room that a workload has left."""
+        if self.rooms.is_private(workload):
+            self._owner_news.room_freed()
+        else:
+            self._freed()
 
     # telemetry
 
@@ -157,6 +169,7 @@ class Candidate:
         self._rounds[round] = _Answered(signed, sender, told, commit)
         _trim(self._rounds)
         self.local.traits.answered(found.object_id)
+        self._owner_news.asked(opened)
         return [commit]
 
     def on_passed_open(self, by: PeerId, opened: Open, signed: Signed) -> Effects:
@@ -186,23 +199,23 @@ class Candidate:
             return []
         self._cover_s = self.local.now() + every
         try:
-            sent = self._pads.cover(parts, self._capacity.free())
+            sent = self._pads.cover(parts)
         except FheUnavailable:
             return []
         return self._to_committee(parts, COVER_ROUND, sent)
 
     def _score(self, parts: EpochParts, found: Anchored, opened: Open, coordinator: PeerId) -> float | None:
         """Returns how much this node is to get one of the round's replicas, by the workload's policy."""
-        if self._capacity.full or not any(self._may_have_data_of(found, replica) for replica in opened.replicas):
+        room = self.rooms.of(found.object_id)
+        if room.full or not any(self._may_have_data_of(found, replica) for replica in opened.replicas):
             return NEVER
-        free = self.vacancies.offered_to(found.object_id)
-        if self._recent.refuses(opened, free) or self._rules.has_refused(coordinator, opened, found):
+        if self._recent.refuses(opened, room.free) or self._rules.has_refused(coordinator, opened, found):
             return NEVER
         share = self._share(found, opened)
         if share.is_exceeded:
             return NEVER
-        left_over = parts.encryptor.left_over(free, self._capacity.total())
-        standing = replace(self._standing(found, left_over), had_turn=share.is_ahead or self._recent.had_turn(opened))
+        left_over = parts.encryptor.left_over(room.free, room.total)
+        standing = replace(self._standing(found, room, left_over), had_turn=share.is_ahead or self._recent.had_turn(opened))
         return score(found.envelope, self.local.traits, standing)
 
     def _share(self, found: Anchored, opened: Open) -> NodeShare:
@@ -225,9 +238,11 @@ class Candidate:
             return True
         is_open = may_be_asked_alone(self.local.view, found.object_id, self.local.peer)
         place = found.envelope.steering.place(replica)
-        return is_open and (not place or is_at(place, self.local.peer))
+        return is_open and self.local.traits.keeps_data(found.object_id) and (not place or is_at(place, self.local.peer))
 
-    def _standing(self, found: Anchored, left_over: float = 0.0, *, besides: ReplicaKey | None = None) -> CandidateState:
+    def _standing(
+        self, found: Anchored, room: Room, left_over: float = 0.0, *, besides: ReplicaKey | None = None
+    ) -> CandidateState:
         held = [one for one in self._holdings.bindings() if one.state != "superseded" and one.key != besides]
         replicas = Counter(one.object_id for one in held)
         owned = [of for of in replicas if (its := anchored(self.local.view, of)) is not None and its.owner == found.owner]
@@ -237,7 +252,7 @@ class Candidate:
             holds_same=any((one.object_id, one.generation) == (found.object_id, found.generation) for one in held),
             held_of_owner=sum(replicas[of] for of in owned),
             owner=found.owner,
-            closed=self._capacity.closed or self._is_kept_off(found.object_id) or not self.local.traits.accepts(found.object_id),
+            closed=room.closed or self._is_kept_off(found.object_id) or not self.local.traits.accepts(found.object_id),
         )
 
     def _is_kept_off(self, object_id: ObjectId) -> bool:
@@ -383,7 +398,7 @@ class Candidate:
                 effects.append(self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE)))
             elif offered.part is None:
                 effects.append(FetchContent(Digest(offered.found.envelope.resources), workload=offered.found.object_id))
-        return effects + self.vacancies.tick() + self.cover()
+        return effects + self.vacancies.tick() + self._owner_news.tick(self._holdings.holds) + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:
         unsealed = open_with(offered.part, offered.shares, "resources", ObjectId(offered.open.object_id))
@@ -425,6 +440,7 @@ class Candidate:
         salts: list[bytes] = []
         expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
         unable, share, before = False, self._share_max(offered.open), self._holdings.accepted_in(offered.open)
+        room = self.rooms.of(offered.found.object_id)
         for replica in offered.offer.replicas:
             if len(before.union(taken, [replica])) > share:
                 break
@@ -434,7 +450,7 @@ class Candidate:
                 break
             if self._is_promised(offered, key) or not self._may_have_data_of(offered.found, replica):
                 continue
-            if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, besides=key)):
+            if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, room, besides=key)):
                 break
             if not self._has_needs(key, resources) or not self._take_room(key, promised, has_place=bool(offered.places)):
                 unable = True
@@ -446,7 +462,7 @@ class Candidate:
                 break
             taken.append(replica)
             salts.append(leaf.salt)
-        refused_with = self.vacancies.offered_to(offered.found.object_id) if unable else None
+        refused_with = self.rooms.of(offered.found.object_id).free if unable else None
         self._recent.answered(offered.open, took=bool(taken), refused_with=refused_with)
         if not taken:
             return self._declined(offered, reason)
@@ -467,8 +483,7 @@ class Candidate:
         if has_place:
             self._capacity.restore(key, figures, self.local.settings.reserve_s)
             return True
-        withheld = self.local.traits.withheld(key.object_id)
-        reserve = partial(self._capacity.reserve, key, figures, self.local.settings.reserve_s, withheld)
+        reserve = partial(self.rooms.reserve, key, figures, self.local.settings.reserve_s)
         return reserve() or (self.vacancies.give_up(key.object_id) and reserve())
 
     def _share_max(self, opened: Open) -> int:

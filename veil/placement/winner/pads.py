@@ -18,7 +18,7 @@ from veil.placement.effects import AskPads, DropContent, Effects, MakePads
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules.policies import NEVER
-from veil.types import Digest, Figures, PeerId
+from veil.types import NOTHING, Digest, Figures, PeerId
 from veil.wire.codec import encode, sha256
 from veil.wire.merkle import proof_of, root_of
 from veil.wire.placement.pads import Difference, PadsQuestion, PadsVoucher
@@ -124,14 +124,14 @@ class OwnPads:
         sent = encode(Difference(batch=pad.batch, place=pad.place.to_bytes(2, "big"), difference=difference))
         return RoundTelemetry(sha256(parts.encryptor.add(pad.pad, difference)), sent)
 
-    def cover(self, parts: EpochParts, free: Figures) -> bytes:
+    def cover(self, parts: EpochParts) -> bytes:
         """Returns bytes that look like telemetry on the wire and say nothing. It uses up no pad."""
         if not parts.encryptor.uses_pads:
-            return parts.encryptor.telemetry(free, NEVER)
+            return parts.encryptor.telemetry(NOTHING, NEVER)
         noise = np.frombuffer(self.local.random.bytes(SLOTS), np.uint8)
         return encode(
             Difference(
-                batch=self.local.random.bytes(32), place=bytes(2), difference=parts.encryptor.difference(noise, free, NEVER)
+                batch=self.local.random.bytes(32), place=bytes(2), difference=parts.encryptor.difference(noise, NOTHING, NEVER)
             )
         )
 

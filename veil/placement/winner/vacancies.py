@@ -5,7 +5,7 @@ start. Each ends by itself, and only memory has it: after a restart the successo
 """
 
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
@@ -14,6 +14,7 @@ from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.ports import CapacityPort
 from veil.placement.rules.eligibility import Anchored, anchored
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.rooms import Rooms
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.renewals import bound_of
 from veil.store.journal import Binding
@@ -47,11 +48,14 @@ class _Vacancy:
 
 
 class Vacancies:
-    """Holds the places that wait for a successor. ``freed`` is called when one ends unused."""
+    """Holds the places that wait for a successor. ``freed`` is called with the heir of one that ends unused."""
 
-    def __init__(self, local: Local, capacity: CapacityPort, holdings: Holdings, freed: Callable[[], None]) -> None:
+    def __init__(
+        self, local: Local, capacity: CapacityPort, rooms: Rooms, holdings: Holdings, freed: Callable[[ObjectId], None]
+    ) -> None:
         self.local = local
         self._capacity = capacity
+        self._rooms = rooms
         self._holdings = holdings
         self._freed = freed
         self._tenants: dict[ReplicaKey, _Tenant] = {}
@@ -125,15 +129,10 @@ class Vacancies:
 
     # how it ends
 
-    def offered_to(self, workload: bytes) -> Figures:
-        """Returns what is free, as far as the workload may know."""
-        return self._capacity.free().without(self.local.traits.withheld(ObjectId(workload)))
-
     def free_for(self, heir: bytes) -> Figures:
         """Returns the room that a round may give a workload: what is free, and what is kept for it."""
-        kept = [one.figures for one in self._vacant.values() if one.heir == heir and not self._capacity.closed]
-        parts = [self.offered_to(heir), *kept]
-        return Figures(**{one.name: sum(getattr(part, one.name) for part in parts) for one in fields(Figures)})
+        room = self._rooms.of(ObjectId(heir))
+        return sum((vacancy.figures for vacancy in self._vacant.values() if vacancy.heir == heir and not room.closed), room.free)
 
     def give_up(self, heir: bytes) -> bool:
         """Frees what is kept for a workload whose replicas need that room in another form; True if there was any."""
@@ -145,7 +144,7 @@ class Vacancies:
     def _free(self, vacancy: _Vacancy) -> None:
         del self._vacant[hash_of(vacancy.place.leaf)]
         self._capacity.release(_room_of(vacancy.place))
-        self._freed()
+        self._freed(vacancy.heir)
 
     def tick(self) -> Effects:
         """Notes new replicas, ends what is over, and tells the coordinators of next runs."""
@@ -199,5 +198,5 @@ def _figures(binding: Binding, tenant: _Tenant) -> Figures:
 
 
 def _room_of(place: Bound) -> ReplicaKey:
-    """Returns the name under which a vacancy's room is promised. It is no replica's, because that may come back meanwhile."""
-    return key_of(place.leaf)._replace(object_id=ObjectId(hash_of(place.leaf)))
+    """Returns the name under which a vacancy's room is promised: its namespace's, but no replica's, which may come back."""
+    return key_of(place.leaf)._replace(object_id=ObjectId(namespace_of(place.leaf.object_id) + hash_of(place.leaf)[:16]))

@@ -13,6 +13,12 @@ class TryAgain(Message, frozen=True, tag="veil/try-again.1"):
     """Tells a coordinator that the cluster may have more room than before. It names no node, replica or cause."""
 
 
+class RoomFor(Message, frozen=True, tag="veil/room-for.1"):
+    """Tells a coordinator that a node of a workload's own organisation may have more room for it than before."""
+
+    object_id: Bytes32
+
+
 class StillWaiting(Message, frozen=True, tag="veil/still-waiting.1"):
     """The coordinator of ``term`` tells its successor when replicas of one workload are to be tried again."""
 

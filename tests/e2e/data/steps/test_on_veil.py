@@ -39,7 +39,7 @@ _RECORDS = {
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(40 * LEGS * LEG_STEPS),
-    pytest.mark.permitted(Permission.ASK_FREELY, Permission.BACKUP_FOLDER, Permission.GIT_FOLDERS),
+    pytest.mark.permitted(Permission.BACKUP_FOLDER, Permission.GIT_FOLDERS),
 ]
 
 

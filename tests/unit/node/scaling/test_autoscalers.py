@@ -190,6 +190,15 @@ async def test_own_nodes_have_no_hourly_limit(homes: Homes) -> None:
     assert homes.written[-1] == ("hello", 32)
 
 
+async def test_the_budget_does_not_keep_a_workload_from_a_node_without_a_limit(
+    homes: Homes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    homes.among_strangers(per_hour=1)
+    monkeypatch.setattr("veil.node.scaling.autoscalers.strangers_of", lambda view, of: {view.nodes()[0].peer})
+    await homes.look(4)
+    assert homes.written[-1] == ("hello", 32)
+
+
 async def test_nothing_grows_while_the_namespace_waits_for_the_hourly_limit(homes: Homes) -> None:
     homes.among_strangers(per_hour=8)
     homes.status = {"phase": "Pending", "reason": "HourlyLimit"}

@@ -253,6 +253,9 @@ class SimpleCapacity:
         used = self._live(without)
         return Figures(**{name: getattr(self._total, name) - sum(getattr(f, name) for f in used) for name in Figures.__slots__})
 
+    def promised(self):
+        return {key: figures for key, (figures, until) in self.taken.items() if until > self.clock.monotonic_s()}
+
     def total(self):
         return self._total
 
@@ -507,6 +510,7 @@ class StaticView:
         self.namespace_limit = 0
         self.fewest = 1
         self.hourly = 0
+        self.own_first = False
         self.of = Asker()
 
     def add(self, *rows):
@@ -563,6 +567,7 @@ class StaticView:
             decisions_per_candidate=self.decisions_max,
             min_candidates=self.fewest,
             replicas_per_hour=self.hourly,
+            own_nodes_first=self.own_first,
         )
 
     def reads_policy(self):

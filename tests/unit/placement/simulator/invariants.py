@@ -16,6 +16,7 @@ from veil.placement.effects import ROUND
 from veil.placement.messages import open_any, open_passed, read_opening
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.eligibility import anchored, eligible
+from veil.placement.rules.reach import out_of_reach
 from veil.types import RoundId
 from veil.wire.codec import encode, sha256
 from veil.wire.placement.rounds import Commit, MissingContents, Offer, Passed, Telemetry, Withheld, transcript_root
@@ -71,6 +72,7 @@ class Watch:
         if opened.round not in node.journal.rounds.spent:
             raise Broken(f"seed {self.world.seed}: a release that is not in the journal")
         able = eligible(node.view, anchored(node.view, opened.object_id).envelope)
+        able -= out_of_reach(node.view, opened.object_id, entry.exclusions)
         if able - set(opened.candidates) - set(opened.excluded):
             raise Broken(f"seed {self.world.seed}: a release with an omitted candidate")
         self.secrecy.asked(node, opened)

@@ -371,17 +371,17 @@ def test_what_no_longer_fits_after_a_restart_is_counted_all_the_same(table, winn
 
 
 def test_a_restarted_node_remembers_its_turn(table, winner):
-    assert winner.candidate._standing(anchored(table.view, table.workload.id)).since_last_s == math.inf
+    assert winner.candidate._since_last_s(anchored(table.view, table.workload.id).owner) == math.inf
     winner.offer()
     table.clock.time_s += 90
     again = Winner(table, journal=winner.journal)
-    assert again.candidate._standing(anchored(table.view, table.workload.id)).since_last_s == 90
+    assert again.candidate._since_last_s(anchored(table.view, table.workload.id).owner) == 90
 
 
 def test_a_turn_is_the_owner_s_and_tells_nobody_else_that_a_node_took_something(table, winner):
     winner.offer()
     other = replace(anchored(table.view, table.workload.id), owner="0xanother")
-    assert winner.candidate._standing(other).since_last_s == math.inf
+    assert winner.candidate._since_last_s(other.owner) == math.inf
 
 
 def test_renewals_go_to_all_ranks_and_homes_at_a_cadence(table, winner):

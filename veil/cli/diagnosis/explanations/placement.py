@@ -8,7 +8,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "NoNodeFits": (
         Cause.NONE_FITS,
         "No candidate accepts it, and a node does not say why. It may be full, or have the port in use or, with anti-affinity, "
-        "a replica already. Or a private rule of its operator forbids it: VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
+        "a replica already. Or a private rule of its operator forbids it: the terms of `veil lend`, "
+        "VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
         "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS.",
         "Ask the operators whether their rules permit it. If they do: Ask for less, make room, or add a node. Veil retries when "
         "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions.",
@@ -62,8 +63,9 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         Cause.BUDGET_SPENT,
         "The owner's organisation has used its allowance of replicas on other organisations' nodes. The allowance grows each "
         "hour, and adds up for a week. Accounts without an organisation share one.",
-        "Wait: Veil retries. For more, an administrator gives the namespace's owner permission (`veil registry role grant "
-        "ASK_FREELY ACCOUNT`), or raises the allowance of all organisations (`veil policy set`).",
+        "Wait: Veil retries. Nodes that lend a fixed share (`veil lend`) allow far more. Or an administrator gives the "
+        "namespace's owner permission (`veil registry role grant ASK_FREELY ACCOUNT`), or raises the allowance of all "
+        "organisations (`veil policy set`).",
     ),
     "HeldElsewhere": (
         Cause.RUNTIME,
@@ -77,7 +79,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "Too few nodes of other organisations match its nodeSelector, nodeAffinity, vouchedLabels or organisations, are left "
         "once its replicas are kept apart, or answer. Placing it would reveal what these nodes have free.",
         "Select more nodes, or ask for permission: a node's operator gives it with a label, the registry with a role. Nodes "
-        "of the namespace's owner need no permission.",
+        "of the namespace's owner need no permission, nor do nodes that lend a fixed share (`veil lend`).",
     ),
     "QuorumMissing": (
         Cause.QUORUM_MISSING,
@@ -202,6 +204,8 @@ WITHHELD: dict[str, tuple[str, str]] = {
     "Refused": ("The coordinator left out a node that had just refused the replica.", WAIT),
     "OrganisationServed": ("The coordinator left out this node's whole organisation, which has its share of the replicas.", WAIT),
     "RegionServed": ("The coordinator left out this node's whole region, which has its share of the replicas.", WAIT),
+    "NotOwn": ("The round asks only the nodes of the workload's own organisation.", WAIT),
+    "NotPermitted": ("After meeting a limit, the round asks only the nodes to which that limit does not apply.", WAIT),
     "CommitsWrong": ("The commitments do not belong to the round.", WAIT),
     "CiphertextReused": ("A candidate sent telemetry that was already used.", "Wait: the next round leaves that candidate out."),
     "TelemetryMissing": ("A candidate committed to telemetry and did not deliver it.", WAIT),

@@ -5,7 +5,9 @@ import { age, labelsOf, markOf, plain, saying, whose } from "../words.js";
 const organisationOf = ({ status }, cluster) => status.organisationName || whose(cluster, status.operator);
 
 /** Only the node that is asked has this, and only for its operator. */
-const Exposure = ({ of: { organisations, allBits, reservePercent }, cluster }) => html`<h2>What others can know of its free memory</h2>
+const Exposure = ({ of: { organisations, allBits, reservePercent, fixedShare }, cluster }) => fixedShare
+  ? html`<p>It lends a fixed share, so its answers reveal nothing of its owner's load.</p>`
+  : html`<h2>What others can know of its free memory</h2>
   <${List} label="Exposure" rows=${organisations} empty="No rounds of other organisations yet." columns=${{
     Organisation: (one) => whose(cluster, one.organisation), Rounds: (one) => one.rounds, "Can know": (one) => `${one.knownBits.toFixed(1)} of ${allBits} bits`,
   }} />

@@ -1,7 +1,7 @@
 """Tells all coordinators when the cluster may have more room, so that waiting replicas need not poll for it.
 
 A coordinator says so when a replica of its shards ends. A node says so when it can take replicas again, or has grown. The message
-is the same in every case.
+is the same in every case. Of a node with a share, only the guests' room counts (:mod:`veil.placement.winner.owner_news`).
 """
 
 from collections.abc import Callable
@@ -10,17 +10,18 @@ from operator import gt
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
-from veil.placement.ports import CapacityPort
+from veil.placement.rules.rooms import Room
 from veil.types import SHARDS, Figures, PeerId, Shard
 from veil.wire.placement.waiting import TryAgain
 
 
 class RoomNews:
-    """Sends news at most once in ``renew_s``. ``can_answer`` is True if this node can send telemetry."""
+    """Sends news at most once in ``renew_s``. ``room`` is the guests'; ``can_answer`` is True if this node can send telemetry."""
 
-    def __init__(self, local: Local, capacity: CapacityPort, can_answer: Callable[[], bool]) -> None:
+    def __init__(self, local: Local, room: Callable[[], Room], can_answer: Callable[[], bool]) -> None:
         self.local = local
-        self._capacity = capacity
+        self._room = room
+        self._terms: object = None
         self._can_answer = can_answer
         self._size: Figures | None = None
         """This node's size when it last looked; None while it takes no replicas."""
@@ -41,8 +42,11 @@ class RoomNews:
         return [self.local.send(peer, TryAgain()) for peer in self._coordinators()]
 
     def _look_at_node(self) -> None:
-        is_open = self.local.epoch is not None and self._can_answer() and not self._capacity.closed and not self.local.cut_off()
-        before, self._size = self._size, self._capacity.total() if is_open else None
+        room, terms = self._room(), self.local.traits.terms()
+        is_open = self.local.epoch is not None and self._can_answer() and not room.closed and not self.local.cut_off()
+        before, self._size = self._size, room.total if is_open else None
+        if terms != self._terms:
+            self._terms, before = terms, None
         if self._size is not None and (before is None or any(map(gt, astuple(self._size), astuple(before)))):
             self._has_news = True
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from veil.agent.machine.secret_reserve import FILE, NO_RESERVE, SecretReserve, draw, load_reserve
 from veil.errors import ConfigInvalid
+from veil.node.free_room.secret_reserve import FILE, NO_RESERVE, SecretReserve, draw, load_reserve
 from veil.types import Figures, Secret
 
 KEY = Secret(bytes(32))

@@ -12,7 +12,7 @@ from tests.unit.node.world import HELLO
 from veil.api.access.read_only_accounts import Guest, as_seen
 from veil.api.ports import Caller
 from veil.errors import StorageUnavailable
-from veil.node.conditions.exposure import ALL_BITS, KNOWN_BITS, OTHERS, SAVE_S, Exposure, known_bits
+from veil.node.free_room.exposure import ALL_BITS, KNOWN_BITS, OTHERS, SAVE_S, Exposure, known_bits
 from veil.store.journal import Journal
 from veil.store.journal.counters import Counters
 

@@ -48,7 +48,15 @@ def known_bits(rounds: int, percent: int) -> float:
 class Exposure:
     """Keeps the counts. ``strangers`` returns the other organisations that own a workload."""
 
-    def __init__(self, counters: Counters, clock: Clock, percent: int, strangers: Callable[[ObjectId], set[str]]) -> None:
+    def __init__(
+        self,
+        counters: Counters,
+        clock: Clock,
+        percent: int,
+        strangers: Callable[[ObjectId], set[str]],
+        has_share: Callable[[], bool] = bool,
+    ) -> None:
+        self._has_share = has_share
         self._counters = counters
         self._clock = clock
         self._percent = percent
@@ -69,7 +77,7 @@ class Exposure:
             self._save()
             rows = [self._row(*one) for one in Counter(self._counters.under(_ANSWERED)).most_common()]
             self._shown = {"reservePercent": self._percent, "allBits": ALL_BITS, "organisations": rows}
-        return {"exposure": self._shown}
+        return {"exposure": self._shown | ({"fixedShare": True} if self._has_share() else {})}
 
     def _save(self) -> None:
         try:

@@ -1,0 +1,78 @@
+"""Chooses how far each attempt reaches (:mod:`veil.placement.rules.reach`).
+
+Where the policy says so, ``BinPack`` begins with the owner's nodes, and goes on to all. An attempt that meets a limit goes on
+with fewer nodes, to which that limit does not apply. If these accept nothing either, the user is told of the limit.
+"""
+
+from collections.abc import Sequence
+
+from veil.placement import reasons
+from veil.placement.coordinator.backlog import Backlog, BacklogEntry
+from veil.placement.coordinator.outcome import RoundFailure
+from veil.placement.local import Local
+from veil.placement.rules.eligibility import Anchored, eligible
+from veil.placement.rules.reach import RoundReach, beyond
+from veil.types import PeerId
+from veil.wire import compatibility
+
+LIMITS = (reasons.HOURLY_LIMIT, reasons.FEW_CANDIDATES)
+
+SAME_FOR_ALL_NODES = (
+    reasons.COMMITTEE_BUSY,
+    reasons.DEMAND_NOT_IN_EPOCH,
+    reasons.EPOCH_MISSING,
+    reasons.HELD_ELSEWHERE,
+    reasons.NAMESPACE_LIMIT,
+    reasons.POLICY_UNREADABLE,
+    reasons.QUORUM_MISSING,
+)
+"""Asking other nodes does not help against these."""
+
+_NARROWER = {RoundReach.ALL: (RoundReach.PERMITTED, RoundReach.OWN), RoundReach.PERMITTED: (RoundReach.OWN,), RoundReach.OWN: ()}
+
+
+class Reaches:
+    """Moves the replicas of a backlog from one reach to the next."""
+
+    def __init__(self, local: Local, backlog: Backlog) -> None:
+        self.local = local
+        self._backlog = backlog
+
+    def begin(self, group: Sequence[BacklogEntry], found: Anchored) -> None:
+        """Gives a reach to replicas whose attempt begins. Own nodes round in their favour, so one decision finds them full."""
+        if group[0].reach is not None:
+            return
+        is_own_first = self._wants_own_first(group, found) and self._narrows(found, RoundReach.ALL, RoundReach.OWN)
+        for entry in group:
+            entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL
+            entry.optimistic |= is_own_first
+
+    def go_on(self, group: Sequence[BacklogEntry], found: Anchored, failed: RoundFailure) -> bool:
+        """Makes ``group`` due at once with another reach, and returns True, if that may end differently."""
+        reach, limit = group[0].reach, group[0].limit
+        if reach is RoundReach.OWN and limit is None and failed.reason not in SAME_FOR_ALL_NODES:
+            self._backlog.reach_anew(group, RoundReach.ALL, None)
+            return True
+        if reach is None or failed.reason not in LIMITS:
+            return False
+        narrower = next((other for other in _NARROWER[reach] if self._narrows(found, reach, other)), None)
+        if narrower is not None:
+            self._backlog.reach_anew(group, narrower, limit or failed)
+        return narrower is not None
+
+    def _wants_own_first(self, group: Sequence[BacklogEntry], found: Anchored) -> bool:
+        """False for replicas whose rules or data choose the node, and for those that waited for room: any node will do."""
+        envelope, steering = found.envelope, found.envelope.steering
+        if not self.local.view.policy().own_nodes_first or envelope.policy != "BinPack" or group[0].optimistic:
+            return False
+        return not (envelope.apart or steering.every_node or all(steering.place(entry.wanted.replica) for entry in group))
+
+    def _narrows(self, found: Anchored, wider: RoundReach, narrower: RoundReach) -> bool:
+        """True if ``narrower`` has some of the live nodes of ``wider``, and the committee knows such rounds."""
+        local, view = self.local, self.local.view
+        members = [PeerId(peer) for peer in local.epoch.key_epoch.committee] if local.epoch else []
+        if not all(local.peer_has(peer, compatibility.SHARES) or local.is_gone(peer) for peer in members):
+            return False
+        before = eligible(view, found.envelope) - beyond(view, found.object_id, wider)
+        after = before - beyond(view, found.object_id, narrower)
+        return after != before and not all(map(local.is_gone, after))

@@ -1,0 +1,129 @@
+"""Works out the room that a node has for a workload. No other part of placement reads what is free.
+
+A node with a share has two rooms. That of the guests is the share less what guests hold, and nothing else goes into it. So no
+table, mark, acceptance or refusal that follows from it depends on the owner's load, however often a guest asks. The owner has the
+rest. A node without a share lends whatever is free.
+"""
+
+from dataclasses import dataclass, replace
+
+from veil.placement.local import Local
+from veil.placement.ports import CapacityPort
+from veil.placement.rules.policies import OWNER, LentShare
+from veil.placement.rules.reach import has_share
+from veil.types import NOTHING, Figures, NamespaceId, ObjectId, ReplicaKey, namespace_of
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Room:
+    """Holds all that a workload's rounds may reveal of a node."""
+
+    total: Figures
+    free: Figures
+    closed: bool = False
+    """True if the node accepts nothing new for now."""
+    full: bool = False
+    """True if there are as many replicas as there may be."""
+
+
+_Held = list[tuple[str, Figures]]
+"""The borrower and the size of each promise."""
+
+
+class Rooms:
+    """Divides ``capacity`` between the node's owner and its guests."""
+
+    def __init__(self, local: Local, capacity: CapacityPort) -> None:
+        self.local = local
+        self._capacity = capacity
+        self._borrowers: dict[NamespaceId, str] = {}
+        """Whose each namespace with a promise was when the chain last said so. Replicas outlive their namespace for a moment."""
+
+    def of(self, workload: ObjectId, *, besides: ReplicaKey | None = None) -> Room:
+        """Returns the room for one more replica of ``workload``, as if the guest ``besides`` had no promise."""
+        traits = self.local.traits
+        share, borrower = traits.share(), traits.borrower(workload)
+        if borrower == OWNER:
+            return self.of_owner()
+        room = self._free_for_guests(traits.withheld(workload)) if share is None else self._of_guests(share, self._held(besides))
+        if borrower is None:
+            return room if share is None else _closed(room)
+        return replace(room, free=room.free.at_most(self._quota_left(borrower, besides) or room.free))
+
+    def of_guests(self) -> Room:
+        """Returns the room that all other organisations have together."""
+        share = self.local.traits.share()
+        return self._free_for_guests(None) if share is None else self._of_guests(share, self._held())
+
+    def of_owner(self) -> Room:
+        """Returns the room of the node's own organisation."""
+        share = self.local.traits.share()
+        return self._whatever_is_free(None) if share is None else self._of_owner(share, self._held())
+
+    def is_private(self, workload: ObjectId) -> bool:
+        """True if the workload runs in the part of the machine that is not lent."""
+        return self.local.traits.share() is not None and self._borrower(workload) == OWNER
+
+    def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float) -> bool:
+        """Promises ``figures`` to a replica for ``ttl_s``. False if its room does not have them."""
+        share, room = self.local.traits.share(), self.of(key.object_id, besides=key)
+        quota = self._quota_left(self._borrower(key.object_id), key)
+        if room.closed or (quota is not None and not _fits(figures, quota)):
+            return False
+        if share is None:
+            return self._capacity.reserve(key, figures, ttl_s, self.local.traits.withheld(key.object_id))
+        if self.is_private(key.object_id):
+            has_turn = not room.full or key in self._capacity.promised()
+            return has_turn and self._capacity.reserve(key, figures, ttl_s, _unused(share, self._held()))
+        if room.full or not _fits(figures, room.free):
+            return False
+        self._capacity.restore(key, figures, ttl_s)
+        return True
+
+    def _of_guests(self, share: LentShare, held: _Held) -> Room:
+        free = _unused(share, held).without(replace(NOTHING, disk_bytes=share.disk_taken_bytes))
+        guests = sum(holder != OWNER for holder, _ in held)
+        room = Room(total=share.size, free=free, full=share.instances_max > 0 and guests >= share.guests_max)
+        return _closed(room) if share.closed or share.is_empty else room
+
+    def _of_owner(self, share: LentShare, held: _Held) -> Room:
+        room, own = self._whatever_is_free(_unused(share, held)), sum(holder == OWNER for holder, _ in held)
+        is_full = share.instances_max > 0 and own >= share.instances_max - share.guests_max
+        return replace(room, total=room.total.without(share.size), full=room.full or is_full)
+
+    def _whatever_is_free(self, withheld: Figures | None) -> Room:
+        capacity = self._capacity
+        return Room(total=capacity.total(), free=capacity.free().without(withheld), closed=capacity.closed, full=capacity.full)
+
+    def _free_for_guests(self, withheld: Figures | None) -> Room:
+        """Is closed while the chain still says that this node has a share: so long, guests can ask it without a limit."""
+        room = self._whatever_is_free(withheld)
+        return _closed(room) if has_share(self.local.view, self.local.peer) else room
+
+    def _quota_left(self, borrower: str, besides: ReplicaKey | None) -> Figures | None:
+        if (quota := self.local.traits.quota_of(borrower)) is None:
+            return None
+        return quota.without(sum((figures for holder, figures in self._held(besides) if holder == borrower), NOTHING))
+
+    def _held(self, besides: ReplicaKey | None = None) -> _Held:
+        promised = self._capacity.promised()
+        workloads = {namespace_of(key.object_id): key.object_id for key in promised}
+        self._borrowers = {namespace: self._borrower(workload) for namespace, workload in workloads.items()}
+        return [(self._borrowers[namespace_of(key.object_id)], figures) for key, figures in promised.items() if key != besides]
+
+    def _borrower(self, workload: ObjectId) -> str:
+        """What may be the owner's counts as the owner's: among the guests it would show."""
+        borrower = self.local.traits.borrower(workload)
+        return self._borrowers.get(namespace_of(workload), OWNER) if borrower is None else borrower
+
+
+def _unused(share: LentShare, held: _Held) -> Figures:
+    return share.size.without(sum((figures for holder, figures in held if holder != OWNER), NOTHING))
+
+
+def _fits(figures: Figures, free: Figures) -> bool:
+    return figures.without(free) == NOTHING
+
+
+def _closed(room: Room) -> Room:
+    return replace(room, free=NOTHING, closed=True)

@@ -1,0 +1,57 @@
+"""Reports new room in the part of a node that is not lent, only to the coordinators of the owner's workloads that may wait.
+
+News to all coordinators would tell guests when the owner's replicas end, and would move the guests' own retries.
+"""
+
+from collections.abc import Callable
+
+from veil.placement.effects import Effects
+from veil.placement.local import Local
+from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.rooms import Rooms
+from veil.types import Figures, ObjectId, ReplicaKey
+from veil.wire import compatibility
+from veil.wire.placement.rounds import Open
+from veil.wire.placement.waiting import RoomFor, TryAgain
+
+
+class OwnerNews:
+    """Sends news at most once in ``renew_s``, and once for each time that a workload has asked."""
+
+    def __init__(self, local: Local, rooms: Rooms) -> None:
+        self.local = local
+        self._rooms = rooms
+        self._asked: dict[ObjectId, set[ReplicaKey]] = {}
+        self._size: Figures | None = None
+        """The size of the owner's room at the last look; None while it was closed."""
+        self._has_news = False
+        self._look_s = float("-inf")
+
+    def asked(self, opened: Open) -> None:
+        """Notes a round that this node has answered."""
+        if self._rooms.is_private(workload := ObjectId(opened.object_id)):
+            earlier = {key for key in self._asked.get(workload, ()) if key.generation == opened.generation}
+            self._asked[workload] = earlier.union(map(opened.key_of, opened.replicas))
+
+    def room_freed(self) -> None:
+        self._has_news = True
+
+    def tick(self, holds: Callable[[ReplicaKey], bool]) -> Effects:
+        """Returns the news that is due. ``holds`` is True for a replica that has its place on this node."""
+        if self.local.now() < self._look_s or self.local.traits.share() is None:
+            return []
+        self._look_s = self.local.now() + self.local.settings.renew_s
+        room, before = self._rooms.of_owner(), self._size
+        self._size = None if room.closed else room.total
+        for workload, keys in list(self._asked.items()):
+            if all(map(holds, keys)) or anchored(self.local.view, workload) is None:
+                del self._asked[workload]
+        if room.closed or not (self._has_news or self._size != before):
+            return []
+        waiting, self._asked, self._has_news = self._asked, {}, False
+        return [
+            self.local.send(peer, RoomFor(object_id=workload) if self.local.peer_has(peer, compatibility.SHARES) else TryAgain())
+            for workload in waiting
+            for peer in self.local.acting_for(shard_of(workload))
+        ]
