@@ -1,5 +1,8 @@
 """What decisions tell of a node, by who watches: ``python -m bench.leakage``.
 
+``--party share`` measures nodes with a fixed share (:mod:`bench.leakage.owner_load`). All else is about nodes that lend whatever
+is free.
+
 Estimates by the model of :mod:`bench.leakage.model`: bits of what one node has free, told after some decisions, with and without
 each defence; and the demand that packing loses for them.
 
@@ -25,6 +28,7 @@ from bench.leakage.bulk import Replicas, bulk
 from bench.leakage.counting import Counting
 from bench.leakage.members import KnownPlaces
 from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, Watcher, learn
+from bench.leakage.owner_load import load_summary, load_table, measure_owner_load
 from bench.leakage.periods import measure_periods
 from bench.leakage.plot import plot
 from bench.leakage.price import price
@@ -45,6 +49,8 @@ BULKS = (1, 8, 32)
 """Replicas of one workload, with all the decisions that place them."""
 
 WORST = "the worst party, with and without a reserve"
+
+OWNER_LOAD = "the worst party, and an owner's load behind a share"
 
 ROUNDING = "rounding in time"
 
@@ -195,6 +201,7 @@ def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool
     }
     losses = price(seeds=range(seed, seed + 4), nodes=32)
     reserves = measure_reserves(cluster, seeds=range(seed, seed + 4), targets=targets) if word in WORST or picture else {}
+    loads = measure_owner_load(range(seed, seed + 2)) if word in OWNER_LOAD else {}
     periods = {}
     if word in ROUNDING:
         periods = measure_periods(history(seeds=range(seed, seed + 4), nodes=32, jobs=3000, resources=CELLED))
@@ -203,6 +210,7 @@ def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool
     if as_json:
         result = {"seed": seed, "targets": targets, "entropy": entropy, "told": told, "at_once": at_once, "loss_pct": losses}
         result |= (summary(reserves) if reserves else {}) | _coordinators(told) | {"by_period": periods}
+        result |= load_summary(loads) if loads else {}
         sys.stdout.write(msgspec.json.encode(result | {"wall_s": time.monotonic() - started_s}).decode() + "\n")
         return
     click.echo("\n| one workload, 16 candidates: who watches, and its replicas | " + " | ".join(RESOURCES) + " |\n|---|---|---|")
@@ -214,6 +222,8 @@ def main(seed: int, targets: int, word: str, picture: Path | None, as_json: bool
     if periods:
         click.echo(f"\n| {ROUNDING}: ends in a period | starts seen, % | ends seen, % | less placed, % |\n|---|---|---|---|")
         click.echo("\n".join("| " + " | ".join(f"{each:.1f}" for each in astuple(one)) + " |" for one in periods.values()))
+    if loads:
+        click.echo("\n" + load_table(loads))
     if reserves:
         click.echo("\n" + table(reserves))
     click.echo(f"\n{time.monotonic() - started_s:.0f} s")

@@ -21,6 +21,7 @@ import numpy as np
 from bench.packing.load import LOADS, MIXES, RESOURCES, History, history
 from bench.packing.plot import bar_chart, scatter_chart
 from bench.packing.policies import Encoded, Exact, Policy
+from bench.packing.shares import measure_shares, shares_table
 from bench.packing.sim import simulate
 from veil.fhe.circuits.spec import CircuitSpec, Profile, lookups
 from veil.fhe.encoding import Name, default_encoding
@@ -155,6 +156,7 @@ def main(
         plot.write_text(bar_chart(_bars(first), list(MIXES)), encoding="utf-8")
     if latency_plot is not None:
         latency_plot.write_text(scatter_chart(_points(first), "seconds for one decision, 16 nodes"), encoding="utf-8")
+    shares = measure_shares(seeds=seeds, jobs=jobs)
     wall_s = time.monotonic() - started_s
     if as_json:
         result = {
@@ -165,6 +167,7 @@ def main(
             "alike": alike,
             "packing_loss": {profile: max(one.mean_pct for one in first[profile].values()) for profile in PROFILES},
             "loss": found,
+            "shares": shares,
             "wall_s": wall_s,
         }
         sys.stdout.write(msgspec.json.encode(result).decode() + "\n")
@@ -176,6 +179,7 @@ def main(
     )
     for title, losses in found.items():
         click.echo("\n" + table(title, losses))
+    click.echo("\n" + shares_table(shares))
 
 
 def _bars(found: dict[str, dict[str, Loss]]) -> dict[str, list[tuple[float, float]]]:

@@ -123,9 +123,18 @@ def workloads(rng: np.random.Generator, mix: str, count: int, resources: int) ->
     return figures[:resources]
 
 
-def history(*, seeds: range, nodes: int, jobs: int, resources: int, alike: bool = False, replicas: int = 1) -> History:
+def history(
+    *,
+    seeds: range,
+    nodes: int,
+    jobs: int,
+    resources: int,
+    alike: bool = False,
+    replicas: int = 1,
+    loads: tuple[float, ...] = LOADS,
+) -> History:
     """Poisson arrivals, exponential life times of mean 1, one lane for each mix, load and seed."""
-    lanes = tuple(Lane(mix, load, seed) for mix in MIXES for load in LOADS for seed in seeds)
+    lanes = tuple(Lane(mix, load, seed) for mix in MIXES for load in loads for seed in seeds)
     capacity = np.empty((resources, len(lanes), nodes), np.int64)
     demand = np.empty((resources, jobs, len(lanes)), np.int64)
     weight = np.empty((jobs, len(lanes)))
