@@ -1,4 +1,4 @@
-"""GuestAccounts are accounts that the registry lets look into a node, and do nothing there.
+"""Guests are accounts that the registry lets look into a node, and do nothing there.
 
 They see what everybody can read on the chain, and what they have the right to view. Of the node itself they see no more than
 other members do.

@@ -89,7 +89,7 @@ def check_cordon(before: Obj, after: Obj) -> None:
 def check_asks(caller: Caller, subresource: str) -> None:
     """Raises Forbidden unless ``caller`` may ask for ``subresource``.
 
-    GuestAccounts ask for what viewers read, controllers for nothing that only people need.
+    Guests ask for what viewers read, controllers for nothing that only people need.
     """
     content = SUBRESOURCES[subresource]
     if not reads((Party.VIEWER,), content):
