@@ -175,7 +175,7 @@ class FakeDrainer:
         self.evicted.append((namespace, name, at_once))
         return {"kind": "Eviction", "apiVersion": API_VERSION, "namespace": namespace, "name": name}
 
-    def drain(self, node: Obj) -> Obj:
+    def drain(self, node: Obj, *, force: bool = False) -> Obj:
         self.asked.append(node["metadata"]["name"])
         if self.faults:
             raise self.faults.pop(0)

@@ -61,6 +61,7 @@ class Organisations:
             "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
             "VEIL_NETWORK_SUBNET": f"10.78.{number}.0/24",
             "VEIL_CAPACITY_SHARE": f"{1 / len(self.operators):.2f}",
+            "VEIL_CAPACITY_DISK_GIB": "4",  # each sets half of it aside for guests
             "VEIL_EVALUATOR_THREADS": "1",
         }
 

@@ -10,7 +10,7 @@ from veil.types import Obj
 
 pytestmark = pytest.mark.timeout(3600)
 
-DEFAULTS = "\n\n\n"
+DEFAULTS = "\n\n\n\n"
 """Accepts three founders, the standard sizes and the whole machine."""
 
 SPEC = "kubectl --kubeconfig $VEIL_DIR/kubeconfig get namespaces.veil.dev city -o 'jsonpath={.spec}'"
@@ -31,8 +31,8 @@ async def _found(founders: Founders) -> str:
     a, b, c, *_ = founders.organisations.operators
     founders.organisations.begin()
     await founders.types(a, "1. Found", DEFAULTS).ends()
-    second = founders.types(b, "3. Join", "\n", LINE=await founders.invites(a, "lab"))
-    third = founders.types(c, "3. Join", "\n", LINE=await founders.invites(a, "city"))
+    second = founders.types(b, "3. Join", "\n\n", LINE=await founders.invites(a, "lab"))
+    third = founders.types(c, "3. Join", "\n\n", LINE=await founders.invites(a, "city"))
     await founders.admit(second, "lab", a)
     await second.ends()
     await founders.admit(third, "city", a, b)
@@ -72,7 +72,7 @@ async def _change_members(founders: Founders) -> None:
     await founders.admit(witness, "notary", b, c)
     await witness.ends()
     await founders.status(a, lambda status: status["spareMachines"] == 1, "the cluster survives a fault")
-    fourth = founders.types(d, "3. Join", "\n", LINE=await founders.invites(a, "port"))
+    fourth = founders.types(d, "3. Join", "\n\n", LINE=await founders.invites(a, "port"))
     await founders.admit(fourth, "port", a, b)
     await fourth.ends()
     containers = len(a.machine.shims())
@@ -109,7 +109,7 @@ async def _outside(founders: Founders) -> None:
 
     line = await founders.invites(a, "gpu-1", "Add a machine")
     assert await founders.invites(a, "gpu-1", "Add a machine") == line
-    killed = founders.types(b, "3. Join", f"{chain.url}\n\n", LINE=line, VEIL_SECRET_RESERVE_PERCENT="10")
+    killed = founders.types(b, "3. Join", f"{chain.url}\n\nwhatever-is-free\n", LINE=line, VEIL_SECRET_RESERVE_PERCENT="10")
     await killed.shows("words: ")
     killed.kill()
     joining = founders.types(b, "3. Join", LINE=line)

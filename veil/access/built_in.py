@@ -56,6 +56,7 @@ _NODE_OPERATOR = (
     *_rules(_READ, {"": "events namespaces pods", "apps": "daemonsets", "metrics.k8s.io": "pods", GROUP: "instances namespaces"}),
     *_rules("create", {"": "pods/eviction", GROUP: "nodes/drain instances/evict clusterpolicies/draft"}),
     *_rules("get", {GROUP: "placements/audit placements/transcript"}),
+    *_rules("list patch", {GROUP: "lending"}),
     *_rules("list create delete", {GROUP: "datasets datasets/approval invitations/approval"}),
     RoleRule(verbs=("get",), paths=("/metrics",)),
 )

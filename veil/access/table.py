@@ -168,6 +168,7 @@ ROUTES: Mapping[str, Content] = {
     "/apis/veil.dev/v1alpha1/datasets/{name}/approval": Content.NODE,
     "/apis/veil.dev/v1alpha1/fits": Content.PLACES,
     "/apis/veil.dev/v1alpha1/invitations/{name}/approval": Content.NODE,
+    "/apis/veil.dev/v1alpha1/lending": Content.NODE,
     "/apis/veil.dev/v1alpha1/overview": Content.PUBLISHED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/copies": Content.SEALED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/restore": Content.SECRETS,

@@ -10,6 +10,7 @@ from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.fits import FitRoutes
+from veil.api.routes.lending import LendingRoutes
 from veil.api.routes.objects import ObjectRoutes
 from veil.api.routes.overview import OverviewRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
@@ -25,6 +26,8 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     app = web.Application(
         client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, guard.guard, with_remarks]
     )
+    if backend.sources.lending is not None and not backend.caller.controllers:
+        LendingRoutes(backend.sources.lending).add_to(app.router)
     for routes in (
         DocumentRoutes(backend),
         ReportRoutes(backend),

@@ -6,6 +6,7 @@ from typing import Protocol
 
 from veil.access.rules import ApiAction
 from veil.access.users import ApiUser
+from veil.lending.changes import TermsChange
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
@@ -81,8 +82,8 @@ class Drainer(Protocol):
         """Returns what would have to leave this node with a drain, by ``namespace`` and ``name``."""
         ...
 
-    def drain(self, node: Obj) -> Obj:
-        """Goes on with the drain for a while, and returns what is ``left``.
+    def drain(self, node: Obj, *, force: bool = False) -> Obj:
+        """Goes on with the drain for a while, and returns what is ``left``. ``force`` gives all guests notice.
 
         Clients ask again and again. Raises Conflict, Forbidden.
         """
@@ -90,6 +91,18 @@ class Drainer(Protocol):
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
         """Ends one Instance, ``at_once`` without its grace period. Raises NotFound when nothing of it is here, Conflict."""
+        ...
+
+
+class LendingSource(Protocol):
+    """Has the terms on which this node lends its machine."""
+
+    async def show(self) -> Obj:
+        """Returns the terms, what each organisation holds, and the guests under notice."""
+        ...
+
+    async def change(self, change: TermsChange) -> Obj:
+        """Applies all of the change or none, and answers as :meth:`show`. Raises InvalidInput, Conflict, Unavailable."""
         ...
 
 

@@ -11,7 +11,7 @@ from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource
-from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer, UplinkSource
+from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, Previewer, UplinkSource
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
 from veil.signin.sign_ins import SignIns
@@ -36,6 +36,7 @@ class ApiSources:
     drafts: DraftSource | None = None
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
+    lending: LendingSource | None = None
     backups: BackupSource | None = None
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None

@@ -69,6 +69,7 @@ SECTIONS = {
     },
     "Run a node": {
         "node": ("nodes.node", "set up, run, register and retire a node"),
+        "lend": ("nodes.lend", "show and change what a node lends"),
         "image": ("nodes.image", "load container images into a node"),
         "dataset": ("nodes.dataset", "decide what runs on a node's datasets"),
         "evaluator": ("nodes.evaluator", "install what key committee members need"),

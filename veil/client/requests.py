@@ -16,12 +16,14 @@ from urllib.parse import urlencode
 import msgspec
 
 from veil.client.fits import PATH as FITS_PATH
-from veil.client.kinds import Obj, Resource
+from veil.client.kinds import NODES, Obj, Resource
 
 MERGE = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
 APPLY = "application/apply-patch+yaml"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+
+LENDING_PATH = f"{NODES.prefix}/lending"
 
 PERMITTED = "permitted"
 """The query parameter that narrows a list across namespaces to those in which the user may list."""
@@ -150,6 +152,13 @@ def delete(
 def subresource(resource: Resource, name: str, what: str, namespace: str = "", *, now: bool = False) -> Call:
     """Have something done with an object that is no change of it. ``now``: without the time that it is usually given."""
     return Call(method="POST", path=resource.path(namespace, name, what), query=_options(now=now))
+
+
+def lending(change: Obj | None = None) -> Call:
+    """Asks what the node lends, after ``change`` if there is one."""
+    if change:
+        return Call(method="PATCH", path=LENDING_PATH, body=msgspec.json.encode(change))
+    return Call(method="GET", path=LENDING_PATH)
 
 
 def fits(objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -> Call:

@@ -33,6 +33,9 @@ CLUSTER = "research"
 WORTH_SHOWING = r"waiting: .*\b(keys|pads|block)\b|VEIL_STRANGERS_AS_ROOT"
 """Matches the progress of long waits, and the warning of a kernel on which guests are refused."""
 
+LENT = "50%,disk=4Gi"
+"""Each machine lends the proposed half, but little disk: all three set theirs aside on one host."""
+
 LAST_LINES = 8
 """So much of a failed command's screen is repeated in the error."""
 
@@ -87,7 +90,7 @@ class _Terminals:
 
     def machine_options(self, name: str) -> list[str]:
         chain = ["--rpc", self.record.rpc_url] if self.plan.uses_anvil else []
-        return ["--address", address_of(self.layout, ORGANISATIONS.index(name) + 1), "--no-systemd", *chain]
+        return ["--address", address_of(self.layout, ORGANISATIONS.index(name) + 1), "--no-systemd", "--lend", LENT, *chain]
 
     async def run(self, name: str, *arguments: str, approvers: Sequence[str] = ()) -> str:
         """Returns the output of `veil` on the machine ``name``. Raises NodeUnavailable."""

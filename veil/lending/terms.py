@@ -6,7 +6,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from veil.lending.hours import WeeklySpan
-from veil.types import Figures
+from veil.types import NOTHING, Figures
 
 NOTICE_S = 300
 """How long a guest has to move, unless the operator chooses another time."""
@@ -15,8 +15,6 @@ DURATION_MAX_S = 366 * 86400
 
 UNLIMITED = 1 << 62
 """Stands in a quota for a resource that the operator has not limited."""
-
-NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
 _Duration = Annotated[int, Meta(ge=0, le=DURATION_MAX_S)]
 

@@ -3,15 +3,17 @@
 A cordoned node is emptied one replica after the other, for as long as a user asks for it, and any node outside its hours.
 Placement does the moving: a replica runs on here until another node is ready to take it over. This decides whose turn it is. A
 drain is not a state of the node: a user who stops asking leaves it cordoned, with what has moved gone and the rest as it was.
+Only a forced drain lasts until the node is uncordoned: its guests get notice (:mod:`veil.node.lending.reclaiming`).
 """
 
 from collections.abc import Callable
 from typing import Protocol
 
 from veil.errors import Conflict, Forbidden, NotFound
+from veil.node.guests import Guests
 from veil.rollout.names import instance_name
 from veil.store.journal import Binding
-from veil.types import Clock, Obj, ObjectId, ReplicaKey
+from veil.types import Clock, Obj, ObjectId, ReplicaKey, rfc3339
 from veil.wire.placement.rounds import InstanceStatus
 
 ASKED_S = 15.0
@@ -58,6 +60,7 @@ class Draining:
         name: Callable[[], str],
         status: Callable[[], str],
         clock: Clock,
+        guests: Guests,
         belongs: Callable[[ObjectId], bool] = lambda workload: False,
         astray: Callable[[ReplicaKey], bool] = lambda replica: False,
         given_up: Callable[[], frozenset[ReplicaKey]] = frozenset,
@@ -71,6 +74,9 @@ class Draining:
         self._clock = clock
         self._asked_s = float("-inf")
         self._off_duty = False
+        self._guests = guests
+        self.under_notice: frozenset[ReplicaKey] = frozenset()
+        """The guests that are to move now, if they can."""
         self._turns: dict[ReplicaKey, float] = {}
         """Whose turn it is or was, since when (monotonic)."""
 
@@ -82,7 +88,7 @@ class Draining:
         """Returns what would have to leave with a drain, whether one was asked for or not."""
         return [self._shown(one) for one in self._left()]
 
-    def drain(self, node: Obj) -> Obj:
+    def drain(self, node: Obj, *, force: bool = False) -> Obj:
         """Goes on with the drain for :data:`ASKED_S`, and returns what has to go and what stays. Raises Conflict, Forbidden.
 
         A node that has left ends everything by itself: of that, too, this tells what has not stopped yet.
@@ -96,11 +102,21 @@ class Draining:
                 f"the node is {self._status() or 'not registered'}, so evicted replicas could be placed on it again",
                 hint="cordon it first: `veil node cordon`",
             )
+        book = self._guests.book
+        if force:
+            book.is_drained = True
+            book.save()
         self._asked_s = self._clock.monotonic_s()
         self._take_turns()
         leaving = {one.key for one in self._left()}
         staying = sorted(_name(one) for one in self._placed.bindings() if one.key not in leaving and not self._has_ended(one))
-        return {"kind": "Drain", "apiVersion": "veil.dev/v1alpha1", "left": self.leaving(), "staying": staying}
+        return {
+            "kind": "Drain",
+            "apiVersion": "veil.dev/v1alpha1",
+            "left": self.leaving(),
+            "staying": staying,
+            "forced": book.is_drained,
+        }
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
         """Ends one Instance here; another node takes it. Asked again it says the same until nothing of it is here: NotFound.
@@ -140,7 +156,8 @@ class Draining:
             return
         left = {binding.key: binding for binding in self._left()}
         self._turns = {key: since_s for key, since_s in self._turns.items() if key in left}
-        waiting = sorted(key for key, binding in left.items() if binding.state == "bound" and key not in self._turns)
+        movable = [key for key, binding in left.items() if binding.state == "bound" and not self._belongs(key.object_id)]
+        waiting = sorted(key for key in movable if key not in self._turns)
         if waiting and all(now_s - since_s >= TURN_S for since_s in self._turns.values()):
             self._turns[waiting[0]] = now_s
         self._placed.move(self._strays() | {key for key in self._turns if left[key].state == "bound"})
@@ -148,7 +165,7 @@ class Draining:
     def _strays(self) -> frozenset[ReplicaKey]:
         """They go at any time, and none waits for another."""
         there = [binding for binding in self._placed.bindings() if binding.state == "bound" and not self._has_ended(binding)]
-        given_up = self._given_up()
+        given_up = self._given_up() | self.under_notice
         may_go = {one.key for one in there if one.key in given_up and not self._belongs(one.object_id)}
         return frozenset(may_go.union(one.key for one in there if self._astray(one.key)))
 
@@ -156,12 +173,15 @@ class Draining:
         """What runs or may run here, and is to go.
 
         What has ended for good stays until its Workload goes: elsewhere it would run again. What belongs to this node stays for
-        as long as the node does.
+        as long as the node does, unless it is a guest in a forced drain.
         """
         there = [binding for binding in self._placed.bindings() if not self._has_ended(binding)]
         if self._status() in LEFT_STATUSES:
             return there
-        return [binding for binding in there if binding.state != "bound" or not self._belongs(binding.object_id)]
+        return [binding for binding in there if binding.state != "bound" or not self._stays(binding.object_id)]
+
+    def _stays(self, workload: ObjectId) -> bool:
+        return self._belongs(workload) and (not self._guests.book.is_drained or self._guests.owns(workload))
 
     def _has_ended(self, binding: Binding) -> bool:
         said = self._placed.said(binding.key)
@@ -174,7 +194,9 @@ class Draining:
             state = "Stopping" if binding.state == "superseded" else "Arriving"
         reason = self._placed.hindrance(key) if state == "Moving" else ""
         namespace, name = _name(binding).split("/")
-        return {"namespace": namespace, "name": name, "state": state, "reason": reason}
+        notice = self._guests.book.notices.get(key.text)
+        deadline = {"deadline": rfc3339(notice.deadline_s)} if notice is not None else {}
+        return {"namespace": namespace, "name": name, "state": state, "reason": reason, **deadline}
 
 
 def _name(binding: Binding) -> str:

@@ -5,10 +5,13 @@ from dataclasses import dataclass
 
 from veil.access.access import Access
 from veil.chain.records import organisation_role, role_address
-from veil.lending.hours import is_open
+from veil.lending.guest_book import GuestBook
+from veil.lending.hours import closes_at_s
 from veil.lending.stored import Lending
+from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.types import Clock, Figures, ObjectId, namespace_of
+from veil.wire.objects import KINDS
 
 UNKNOWN = "unknown"
 """Stands for the organisation of a namespace that is gone, or whose owner has not accepted it."""
@@ -19,6 +22,7 @@ class Guests:
     """Says whose a workload is, and what the current terms allow it."""
 
     lending: Lending
+    book: GuestBook
     projection: Projection
     access: Access
     owns: Callable[[ObjectId], bool]
@@ -44,7 +48,26 @@ class Guests:
         if self.owns(workload):
             return True
         terms = self.lending.terms
-        return terms.lends_to(self.organisation(workload)) and is_open(terms.hours, self.clock.now_s())
+        stay = self.book.stays.get(self.stay_name(workload)) if terms.longest_stay_s else None
+        if stay is not None and stay.is_ending(terms, int(self.clock.now_s())):
+            return False
+        return terms.lends_to(self.organisation(workload)) and self.is_open()
+
+    def is_open(self) -> bool:
+        """True if the hours last for longer than the notice that a new guest is owed."""
+        terms = self.lending.terms
+        return closes_at_s(terms.hours, self.clock.now_s(), within_s=terms.notice_s) is None
+
+    def admission(self) -> object:
+        """Returns a value that changes whenever a refused workload may be admitted, so that waiting replicas hear of it."""
+        terms, now_s = self.lending.terms, int(self.clock.now_s())
+        return terms, self.is_open(), {name for name, stay in self.book.stays.items() if stay.is_ending(terms, now_s)}
+
+    def stay_name(self, workload: ObjectId) -> str:
+        """Returns the name of the workload's stay. A new workload under an old name has another."""
+        row = self.projection.object(KINDS["Workload"], workload)
+        envelope = envelope_of(row) if row is not None else None
+        return (workload + (envelope.uid if envelope is not None else b"")).hex()
 
     def may_keep_data(self, workload: ObjectId) -> bool:
         """True if the terms let the workload have claims here."""

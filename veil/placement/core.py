@@ -381,13 +381,15 @@ class Core:
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Takes what the agent says of a replica."""
         self.renewals.status_changed(key, status)
-        self.candidate.vacancies.status_changed(key, status)
+        if key not in self.renewals.notices:  # a successor in its place would escape the deadline
+            self.candidate.vacancies.status_changed(key, status)
         if status.phase in ("Succeeded", "Failed"):
             self._report_room(key)
             self.holdings.has_ended(key)
 
     def release(self, key: ReplicaKey) -> Effects:
-        self.candidate.vacancies.stopped(key)
+        if key not in self.renewals.notices:
+            self.candidate.vacancies.stopped(key)
         self._report_room(key)
         return self._shown(self.holdings.stopped(key))
 

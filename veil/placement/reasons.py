@@ -80,6 +80,7 @@ RETIRED = "Retired"
 # of a node that ends what it holds
 NOT_MEMBER = "NotMember"
 EVICTED = "Evicted"
+UNDER_NOTICE = "UnderNotice"
 
 # of a placement (condition DecryptionChecked)
 DECRYPTION_CHECKED = "QuorumAgreed"

@@ -6,7 +6,7 @@ view and the results of what it asked for, one at a time, and begins what it ask
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -65,7 +65,7 @@ from veil.placement.status.batches import StatusBatches
 from veil.placement.winner.fencing import Permit
 from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
-from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
+from veil.types import Clock, ClusterId, Digest, Figures, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.peers.status import HeldRecords, StatusDetails
 from veil.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
@@ -274,6 +274,20 @@ class PlacementService:
     def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
         """Ends a replica here, with its grace period unless ``at_once``. Other nodes take it; this one does not for an hour."""
         self._perform(self._core.evict(key, at_once=at_once))
+
+    def give_notice(self, notices: Mapping[ReplicaKey, tuple[int, str]]) -> None:
+        """Shows the tenants of exactly these replicas when this node ends them (Unix seconds), and why. Level-triggered."""
+        if notices != self._core.renewals.notices:
+            self._core.renewals.give_notice(notices)
+            self._stir()
+
+    def reclaim(self, key: ReplicaKey) -> None:
+        """Ends a replica of :meth:`bindings` with its grace period. Unlike after :meth:`evict`, it may return at any time."""
+        self._perform(self._core.holdings.evict(key, at_once=False))
+
+    def kept_places(self) -> list[tuple[ObjectId, Figures]]:
+        """Returns the room that is kept for successors, with their workloads."""
+        return self._core.candidate.vacancies.kept()
 
     @property
     def at_once(self) -> frozenset[ReplicaKey]:

@@ -1,9 +1,15 @@
 """A double of placement holds the bindings that a drain moves."""
 
 from dataclasses import dataclass, field
+from pathlib import Path
 
+from veil.access.access import Access
+from veil.lending.guest_book import GuestBook
+from veil.lending.stored import Lending
+from veil.node.guests import Guests
 from veil.store.journal import Binding
-from veil.types import Generation, ObjectId, ReplicaKey
+from veil.store.projection import Projection
+from veil.types import Clock, ClusterId, Generation, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 
 
@@ -43,3 +49,10 @@ def binding(replica: int, state: str = "bound") -> Binding:
         workload="web",
         namespace="team",
     )
+
+
+def guests_in(directory: Path, clock: Clock, projection: Projection | None = None) -> Guests:
+    """Returns the guests of a node that owns no workload."""
+    projection = projection or Projection(None, ClusterId(bytes(32)))
+    lending, book = Lending(directory), GuestBook(directory)
+    return Guests(lending=lending, book=book, projection=projection, access=Access(projection), owns=lambda _: False, clock=clock)

@@ -160,7 +160,12 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
     async with whole_node(tmp_path) as whole:
         waits = {loop.name: loop.needs_chain for one in whole.node.capabilities for loop in one.loops()}
         sources = whole.node.listeners.api._sources
-    assert {name for name, needs_chain in waits.items() if not needs_chain} == {"jobs on claims", "port for joiners", "sessions"}
+    assert {name for name, needs_chain in waits.items() if not needs_chain} == {
+        "jobs on claims",
+        "notices to guests",
+        "port for joiners",
+        "sessions",
+    }
     assert waits.keys() >= {"GitSources", "backups of claims", "autoscalers", "statuses of autoscalers", "sites", "certificates"}
     assert None not in (sources.previewer, sources.backups)
     assert list(sources.authenticators) == [sources.sign_ins] == [whole.node.listeners.console._sign_ins]

@@ -1,9 +1,11 @@
 """A drain: one replica after the other, for as long as somebody asks, of a node that is cordoned."""
 
+from pathlib import Path
+
 import pytest
 
 from tests.doubles.clocks import HandClock
-from tests.unit.node.placed import FakePlaced, binding
+from tests.unit.node.placed import FakePlaced, binding, guests_in
 from veil.errors import Conflict, Forbidden, NotFound
 from veil.node.draining import ASKED_S, TURN_S, Draining
 from veil.types import Obj, ReplicaKey
@@ -13,7 +15,7 @@ from veil.wire.placement.rounds import InstanceStatus
 class Drained:
     """A node with three replicas."""
 
-    def __init__(self) -> None:
+    def __init__(self, directory: Path) -> None:
         self.clock = HandClock(1000.0)
         self.placed = FakePlaced([binding(0), binding(1), binding(2)])
         self.status = "Cordoned"
@@ -24,6 +26,7 @@ class Drained:
             name=lambda: "node-1",
             status=lambda: self.status,
             clock=self.clock,
+            guests=guests_in(directory, self.clock),
             belongs=lambda workload: self.belongs,
             given_up=lambda: self.given_up,
         )
@@ -40,8 +43,8 @@ class Drained:
 
 
 @pytest.fixture
-def drained() -> Drained:
-    return Drained()
+def drained(tmp_path: Path) -> Drained:
+    return Drained(tmp_path)
 
 
 async def test_one_after_the_other_until_each_has_gone(drained: Drained) -> None:

@@ -42,6 +42,8 @@ files:
   - { name: reserve.json, since: "0.8.0" }
   # JSON with the tag lending/1: the terms of `veil lend`; without it the node lends whatever is free
   - { name: lending.json, since: "0.9.0" }
+  # JSON with the tag guest-book/1: stays, deadlines and a forced drain; what cannot be read begins again
+  - { name: guest-book.json, since: "0.9.0" }
   # Ed25519: 64 hexadecimal digits
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal

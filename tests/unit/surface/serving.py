@@ -16,7 +16,7 @@ from uuid import UUID
 from msgspec import inspect
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.unit.node.placed import FakePlaced, binding
+from tests.unit.node.placed import FakePlaced, binding, guests_in
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
@@ -253,7 +253,10 @@ def _asked(directory: Path, socket: Path) -> Entries:
     found |= fields("veil undelete", printed(*config, "undelete", "pvc/data-db-0", "-o", "json")[1])
     with patch("veil.manifest.claims.starts_empty"):  # as for a claim that was discarded before
         found |= fields("veil discard", printed(*config, "discard", "pvc/data-db-0", "-o", "json")[1])
-    draining = Draining(FakePlaced([binding(0)]), name=lambda: "node-1", status=lambda: "Cordoned", clock=SystemClock())
+    guests = guests_in(directory, SystemClock())
+    draining = Draining(
+        FakePlaced([binding(0)]), name=lambda: "node-1", status=lambda: "Cordoned", clock=guests.clock, guests=guests
+    )
     drained = draining.drain({"metadata": {"name": "node-1"}})
     return found | fields(f"POST {NODES.path(name='NAME', subresource='drain')}", drained)
 

@@ -126,7 +126,8 @@ class Subresources:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "POST":
             raise not_allowed()
-        return reply(self._sources.drainer.drain(self._verbs.read(self._caller, target)))
+        force = is_true(request.query.get("force", ""))
+        return reply(self._sources.drainer.drain(self._verbs.read(self._caller, target), force=force))
 
     def _evict(self, request: web.Request, target: RequestTarget) -> web.Response:
         """By name alone: a node also runs what it does not show, and what is deleted."""

@@ -67,7 +67,7 @@ def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[Ch
 
 def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:
     from veil import __version__
-    from veil.cli.diagnosis import block_checks, node_checks, workload_checks
+    from veil.cli.diagnosis import block_checks, lending_checks, node_checks, workload_checks
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import KEYEPOCHS, NODES
 
@@ -79,6 +79,7 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
             with suppress(Forbidden, NotFound):  # a role may read only Nodes, and 0.1.0 has no KeyEpochs
                 epochs = client.list(KEYEPOCHS)["items"]
             of_blocks = list(block_checks.findings(client))
+            of_lending = list(lending_checks.findings(client))
             of_workloads = list(workload_checks.findings(client))
     except VeilError as error:
         yield CheckResult("api", Level.FAIL, error.message, error.hint, isinstance(error, Untrusted))
@@ -93,6 +94,7 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
     yield from of_blocks
     yield from node_checks.findings(nodes)
     yield from node_checks.of_next_epoch(epochs, nodes)
+    yield from of_lending
     yield from of_workloads
 
 

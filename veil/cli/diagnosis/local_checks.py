@@ -25,6 +25,7 @@ from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
 from veil.gitops.render.programs import PACKAGES, RenderPrograms
 from veil.identity import Identity, peer_id_text
+from veil.lending.stored import read_terms
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
@@ -44,6 +45,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     """
     try:
         settings = load_settings(directory)
+        read_terms(directory)
     except ConfigInvalid as error:
         yield CheckResult("settings", Level.FAIL, error.message.replace("\n", "; "), error.hint)
         return

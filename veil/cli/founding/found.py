@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.examples import examples
-from veil.cli.founding.questions import answer, ask_address, ask_share, machine_options, refuse_changes
+from veil.cli.founding.questions import answer, ask_address, ask_lending, ask_share, machine_options, refuse_changes
 from veil.cli.founding.running import file_errors, run_interruptibly
+from veil.cli.nodes.first_share import warn_of_kept_terms
 from veil.cli.registry.administration import output_option
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ def found(
     plan: str | None,
     address: str | None,
     share: int | None,
+    lend: str | None,
     rpc: str | None,
     no_systemd: bool,
     directory: Path,
@@ -53,6 +55,7 @@ def found(
     from veil.founding.invitation import Charter
     from veil.wire.names import LABEL
 
+    terms = None
     if (answers := read_answers(directory)) is None:
         if not re.match(LABEL, cluster := answer(cluster, "CLUSTER", "The cluster's name")):
             raise ConfigInvalid(f"{cluster!r} cannot be a cluster's name", hint="use small letters, digits and dashes")
@@ -63,6 +66,7 @@ def found(
             plan=answer(plan, "--plan", f"The keys' sizes: {SIZES}", default="standard", kind=PLANS),
         )
         answers = OperatorAnswers(charter, organisation, ask_address(address), ask_share(share), rpc or "")
+        terms = ask_lending(lend, directory, answers.share_percent)
     elif answers.line is not None:
         raise ConfigInvalid(f"{directory} has joined {answers.charter.cluster}", hint="run `veil join`, or name a new --dir")
     given = {
@@ -75,7 +79,9 @@ def found(
         "--rpc": (rpc, answers.rpc),
     }
     refuse_changes(directory, given)
-    run_interruptibly(_found(NewMachine(directory, answers, no_systemd=no_systemd)))
+    if terms is None:
+        warn_of_kept_terms(lend, directory)
+    run_interruptibly(_found(NewMachine(directory, answers, no_systemd=no_systemd, terms=terms)))
     print_report(directory, output)
 
 

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.examples import examples
-from veil.cli.founding.questions import answer, ask_address, ask_share, is_attended, machine_options, refuse_changes
+from veil.cli.founding.questions import answer, ask_address, ask_lending, ask_share, is_attended, machine_options, refuse_changes
 from veil.cli.founding.running import file_errors, run_interruptibly
+from veil.cli.nodes.first_share import warn_of_kept_terms
 from veil.cli.registry.administration import output_option
 from veil.errors import ConfigInvalid, DigestMismatch, InvalidInput, Refused
 from veil.types import Address, PeerId, rfc3339
@@ -33,6 +34,7 @@ def join(
     yes: bool,
     address: str | None,
     share: int | None,
+    lend: str | None,
     rpc: str | None,
     no_systemd: bool,
     directory: Path,
@@ -49,6 +51,7 @@ def join(
     from veil.founding.invitation import parse_line
 
     line = parse_line("".join(invitation)) if invitation else None
+    terms = None
     if (answers := read_answers(directory)) is None:
         line = line or _ask_line()
         if line.expiry_s < time.time():
@@ -58,8 +61,11 @@ def join(
         rpc = "" if line.genesis else answer(rpc, "--rpc", f"Your endpoint of the chain with the id {line.chain_id}")
         percent = (share or 100) if line.kind == "witness" else ask_share(share)
         answers = OperatorAnswers(line.charter, line.name, ask_address(address), percent, rpc, line)
+        terms = None if line.kind == "witness" else ask_lending(lend, directory, percent)
     if answers.line is None:
         raise ConfigInvalid(f"{directory} has founded {answers.charter.cluster}", hint="run `veil found`, or name a new --dir")
+    if answers.line.kind == "witness" and lend is not None:
+        raise ConfigInvalid("a witness runs no workloads", hint="leave out --lend")
     given = {
         "INVITATION": (line, answers.line),
         "--address": (address and ask_address(address), answers.address),
@@ -67,9 +73,11 @@ def join(
         "--rpc": (rpc, answers.rpc),
     }
     refuse_changes(directory, given)
+    if terms is None:
+        warn_of_kept_terms(lend, directory)
     if not (yes or is_attended() or answers.organisation):
         raise ConfigInvalid("there is no terminal on which to confirm the six words", hint="use a terminal, or give --yes")
-    run_interruptibly(_join(NewMachine(directory, answers, no_systemd=no_systemd), answers.line, is_confirmed=yes))
+    run_interruptibly(_join(NewMachine(directory, answers, no_systemd=no_systemd, terms=terms), answers.line, is_confirmed=yes))
     print_report(directory, output)
 
 

@@ -25,6 +25,7 @@ from veil.cli.diagnosis.node_checks import Level
 from veil.cli.founding.report import own_node, unmet
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
+from veil.cli.nodes.first_share import store_terms
 from veil.cli.registry import administration
 from veil.cli.registry.values import ether
 from veil.client import kubeconfig
@@ -41,6 +42,8 @@ from veil.founding.invitation import CheckpointLine
 from veil.founding.processors import check_processor
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
 from veil.identity import Identity, peer_id_text
+from veil.lending.stored import FILE as TERMS_FILE
+from veil.lending.terms import Terms
 from veil.members_chain import files
 from veil.members_chain.checkpoint import has_reached
 from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
@@ -62,16 +65,17 @@ MEMORY_MIN_GIB = 3
 NODE_GAS = 5_000_000
 """On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
 
-_THERE_BEFORE = (".", "lost+found", "claims", "containerd")
-"""A new node's directory may hold these: it can be a disk, have one for claims, and have a containerd of its own."""
+_THERE_BEFORE = (".", "lost+found", "claims", "containerd", TERMS_FILE)
+"""A new node's directory may be a disk, and hold one for claims, a containerd, and the terms of an interrupted run."""
 
 _NOT_FROM_ENVIRONMENT = {"VEIL_DIR", "VEIL_CHAIN_RPC", "VEIL_CONTRACT_ADDRESS", "VEIL_CONTRACT_BLOCK"}
 
 
 class NewMachine:
-    """Sets up the machine whose operator gave ``answers``. Methods raise VeilError and OSError."""
+    """Sets up the machine whose operator gave ``answers``, and ``terms`` if it is new. Methods raise VeilError and OSError."""
 
-    def __init__(self, directory: Path, answers: OperatorAnswers, *, no_systemd: bool) -> None:
+    def __init__(self, directory: Path, answers: OperatorAnswers, *, no_systemd: bool, terms: Terms | None = None) -> None:
+        self._terms = terms
         self.directory = directory
         self.answers = answers
         self.steps = Steps()
@@ -101,6 +105,8 @@ class NewMachine:
         if not self.answers.rpc and missing_programs():
             with self.steps.step("geth and CometBFT are installed"):
                 install_programs(self.steps.note)
+        if self._terms is not None:  # first: a run that finds answers asks nothing
+            store_terms(self.directory, self._terms)
         write_answers(self.directory, self.answers)
         self.directory.chmod(0o700)
 

@@ -3,12 +3,16 @@
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.nodes.first_share import ask_terms, lend_option
 from veil.cli.registry.administration import PATH, F
 from veil.errors import ConfigInvalid
+
+if TYPE_CHECKING:
+    from veil.lending.terms import Terms
 
 PERCENT = click.IntRange(1, 100)
 
@@ -26,7 +30,8 @@ def machine_options(function: F) -> F:
     """Adds what both `veil found` and `veil join` ask about the machine."""
     options: list[Callable[[F], F]] = [
         click.option("--address", help="the IP address or name at which other members reach this machine"),
-        click.option("--share", type=PERCENT, help="the percentage of this machine that workloads may use (default: 100)"),
+        click.option("--share", type=PERCENT, help="the percentage of this machine for all workloads, yours too (default: 100)"),
+        lend_option,
         click.option("--rpc", help="the endpoints of an outside chain, comma separated (default: the members' own chain)"),
         click.option("--no-systemd", is_flag=True, help="start plain processes instead of services"),
     ]
@@ -56,6 +61,10 @@ def ask_address(given: str | None) -> str:
 
 def ask_share(given: int | None) -> int:
     return int(answer(given, "--share", "The percentage of this machine that workloads may use", default=100, kind=PERCENT))
+
+
+def ask_lending(given: str | None, directory: Path, share_percent: int) -> "Terms":
+    return ask_terms(given, directory, {"VEIL_CAPACITY_SHARE": str(share_percent / 100)})
 
 
 def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]) -> None:

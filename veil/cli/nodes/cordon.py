@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -47,36 +48,46 @@ def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None
 @click.command(short_help="move a node's replicas to other nodes")
 @click.argument("node")
 @click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 90s, 1h")
+@click.option("--force", is_flag=True, help="end other organisations' replicas after their notice, also if they cannot move")
 @optional_directory_option
 @click.pass_obj
-def drain(connection: NodeConnection, node: str, timeout: str, directory: Path | None) -> None:
+def drain(connection: NodeConnection, node: str, timeout: str, force: bool, directory: Path | None) -> None:
     """Cordon NODE, and move its replicas to other nodes one at a time, each with its grace period.
 
     A replica stops here once another node is ready to start it. One that fits nowhere else keeps running, and the command
     waits for it. Finished replicas, those with data here and those of DaemonSets stay. If you interrupt the command, the node
     stays cordoned. Run it with NODE's own kubeconfig or --dir.
+
+    With --force all guests end after the notice that `veil lend` shows, and their claims keep their data. That deadline holds
+    until you uncordon the node.
     """
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
     with client_of(connection, directory) as client:
         _cordon(client, node, cordoned=True)
         said: dict[str, str] = {}
-        while left := (answer := ask(client, node))["left"]:
+        while left := (answer := ask(client, node, force=force))["left"]:
             said = say(left, said)
             if time.monotonic() >= deadline_s:
-                raise waits_in_vain(node, left, limit_s, "drain again to continue, or `veil node uncordon` to let it work again")
+                guests = "guests still end by their deadlines" if answer.get("forced") else "--force ends guests by a deadline"
+                hint = f"{guests}; drain again to continue, or `veil node uncordon` to let it work again"
+                raise waits_in_vain(node, left, limit_s, hint)
             time.sleep(POLL_S)
     if staying := answer.get("staying"):
         print_warning(f"these replicas have their data on {node} or belong to a DaemonSet, and stay: {', '.join(staying)}")
     click.echo(f"node/{node} drained")
 
 
-def ask(client: "BlockingClient", node: str) -> dict[str, Any]:
+def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str, Any]:
     """Has the node go on with its drain, and returns its answer. An older node's lacks ``staying``."""
     from veil.client.kinds import NODES
     from veil.client.requests import subresource
+    from veil.errors import Refused
 
-    return client.send(subresource(NODES, node, "drain"))
+    answer = client.send(replace(subresource(NODES, node, "drain"), query={"force": "true"} if force else {}))
+    if force and not answer.get("forced"):
+        raise Refused(f"{node} does not know --force", hint="update it to 0.9.0, or end each guest with `veil node evict`")
+    return answer
 
 
 def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
@@ -113,6 +124,8 @@ def _described(left: list[dict[str, Any]]) -> dict[str, str]:
     for one in left:
         name, reason = f"{one['namespace']}/{one['name']}", f" ({one['reason']})" if one.get("reason") else ""
         texts[name] = f"{name}: it {_STATES[one['state']]}{reason}"
+        if one.get("deadline") and one["state"] != "Stopping":
+            texts[name] = f"{name}: it is under notice{reason}, and ends by {one['deadline']}"
     return texts
 
 

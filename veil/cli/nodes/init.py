@@ -7,13 +7,17 @@ import socket
 from dataclasses import MISSING
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.nodes.first_share import ask_terms, lend_option, store_terms, warn_of_kept_terms
 from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
 from veil.durable import replacing
+
+if TYPE_CHECKING:
+    from veil.lending.terms import Terms
 
 PORT = 4001
 """Other machines have to reach a node; the default of VEIL_LIBP2P_LISTEN is for clusters on one machine."""
@@ -43,18 +47,29 @@ HEAD = """\
 @click.option("--name", help="the node's name in the cluster (default: the host name)")
 @click.option("--address", help="the IP address or name at which other members reach this machine (default: its own addresses)")
 @click.option("--keystore", type=KEYSTORE, help="use an existing operator account: a keystore, a key file or URL#ADDRESS")
+@lend_option
 @output_option
 def init(
-    directory: Path, registry: Path | None, name: str | None, address: str | None, keystore: "Path | str | None", output: str
+    directory: Path,
+    registry: Path | None,
+    name: str | None,
+    address: str | None,
+    keystore: "Path | str | None",
+    lend: str | None,
+    output: str,
 ) -> None:
     """Create a node's directory, its key, its operator's account and a settings file. Existing files stay unchanged.
 
-    The command then prints the account that needs ether, and the next steps.
+    The command asks what the node lends. It then prints the account that needs ether, and the next steps.
 
     A Pod gets a local address of VEIL_NETWORK_SUBNET instead of one of VEIL_POD_NETWORK if its node lacks that setting, has
     used up its /24 of that network, or has a route into it. Pods reach a real machine within VEIL_POD_NETWORK only if an entry
     of VEIL_NETWORK_ALLOW lies within it too.
     """
+    from veil.config import ENV_FILE
+    from veil.lending.stored import FILE as TERMS_FILE
+    from veil.lending.stored import read_terms
+
     values = {
         **first_settings(address),
         **_settings_in(registry),
@@ -64,7 +79,11 @@ def init(
     }
     _check_name(name)
     _refuse_ignored(directory, values, registry)
-    fields, found = _make(directory, values)
+    is_new = not any(os.path.exists(directory / name) for name in (ENV_FILE, "journal.db", TERMS_FILE))
+    if not is_new:
+        warn_of_kept_terms(lend, directory)
+    terms = ask_terms(lend, directory, values) if is_new else None
+    fields, found = _make(directory, values, terms)
     for path in found:
         click.echo(f"{path} already exists and was kept", err=True)
     if output == "json":
@@ -80,7 +99,8 @@ def init(
         "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
     ]
     click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
-    _propose_reserve(directory)
+    if read_terms(directory).share is None:
+        _propose_reserve(directory)
 
 
 def first_settings(address: str | None) -> dict[str, str]:
@@ -208,7 +228,7 @@ def _addresses(address: str | None) -> dict[str, str]:
     return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": str(place)}
 
 
-def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list[Path]]:
+def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tuple[dict[str, Any], list[Path]]:
     """Makes the node's files, and returns what the node is and which files were there.
 
     An account that cannot be opened leaves nothing behind.
@@ -236,6 +256,8 @@ def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list
             Identity.generate().save(peer_key)
         if signer is None and operator_key not in found:
             LocalSigner.generate().save(operator_key)
+        if terms is not None:
+            store_terms(directory, terms)
         if settings not in found:
             with replacing(settings) as file:
                 file.write(settings_text(values).encode())

@@ -55,8 +55,8 @@ class SlotNode:
     life: Callable[[ObjectId], bytes]
     is_home: Callable[[PeerId, ReplicaKey], bool]
     """True for a home node of the replica's namespace whose operator may write workloads there."""
-    is_closed: Callable[[], bool]
-    """True while the operator wants no new work. It never depends on the node's room."""
+    is_closed: Callable[[ReplicaKey], bool]
+    """True while the operator wants no new work in a slot. It never depends on the node's room."""
     on_status: Callable[[ReplicaKey, InstanceStatus], None]
     on_gone: Callable[[ReplicaKey], None]
 
@@ -120,8 +120,13 @@ class Slots:
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
         """The slots that another node may take, because they are empty and this one starts no task."""
-        closed = frozenset(one.key for one in self._slots.values() if self.node.is_closed())
-        return closed - {one.slot for one in self._present.values()}
+        closed = frozenset(one.key for one in self._slots.values() if self.node.is_closed(one.key))
+        return closed - self.busy
+
+    @property
+    def busy(self) -> set[ReplicaKey]:
+        """The slots that have a task."""
+        return {task.slot for task in self._present.values()}
 
     def holds(self, leaf: bytes) -> bool:
         return leaf in self._slots
@@ -138,7 +143,7 @@ class Slots:
         slot = self._slots.get(order.slot)
         if slot is None or not self.node.is_home(home, slot.key):
             return "no slot"
-        if self.node.is_closed():
+        if self.node.is_closed(slot.key):
             return "closed"
         key, task = binding_of(order, slot.namespace).key, _read(order, slot)
         if key in self.records or key in self._present or key in self._others or (task and not self._has_room(slot, task)):
@@ -264,7 +269,7 @@ class Slots:
         self._soon = None
         self._record_ends()
         tasks = {key: one for key, one in tasks.items() if key in self._active}
-        used = {one.slot for one in self._present.values()}
+        used = self.busy
         hurried = {key for key, one in self._present.items() if one.slot in self._grace.at_once}
         grace = Grace(most_s=self._grace.most_s, at_once=self._grace.at_once | hurried)
         self._agent.set_desired(tasks | self._others, (self._ended - used) | (self._present.keys() - tasks.keys()), grace=grace)
@@ -308,7 +313,7 @@ class Slots:
         now_s, before = self.node.clock.now_s(), self._said
         self._said = dict.fromkeys(used, terminating(None, now_s))
         self._said |= {
-            one.key: _slot_status(one, now_s, is_used=one.key in used, is_closed=self.node.is_closed())
+            one.key: _slot_status(one, now_s, is_used=one.key in used, is_closed=self.node.is_closed(one.key))
             for one in self._slots.values()
         }
         for key, status in self._said.items():

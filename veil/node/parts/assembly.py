@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.invitations.capability import InvitationsCapability
+from veil.node.lending.capability import LendingCapability
 from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
@@ -38,6 +39,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     SignInCapability,
     PlacePoolsCapability,
     TasksCapability,
+    LendingCapability,
     RenewalCapability,
     InvitationsCapability,
     OverviewCapability,

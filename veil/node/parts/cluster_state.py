@@ -5,6 +5,7 @@ from functools import partial
 
 from veil.access.log import AccessLog
 from veil.homes.acting import ActingHome
+from veil.lending.guest_book import GuestBook
 from veil.mesh.addresses import parse_place
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.listening import Addressing
@@ -87,7 +88,14 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         mesh=mesh,
         view=view,
         viewpoint=viewpoint,
-        guests=Guests(lending=base.lending, projection=projection, access=view.access, owns=viewpoint.owns, clock=base.clock),
+        guests=Guests(
+            lending=base.lending,
+            book=GuestBook(directory),
+            projection=projection,
+            access=view.access,
+            owns=viewpoint.owns,
+            clock=base.clock,
+        ),
         acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.hear),

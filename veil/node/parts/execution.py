@@ -5,7 +5,6 @@ from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.lending.hours import is_open
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
@@ -63,6 +62,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         belongs=state.viewpoint.belongs_to_nodes,
         astray=state.viewpoint.is_astray,
         given_up=hosting.given_up,
+        guests=state.guests,
     )
     return Execution(
         transcripts=transcripts,
@@ -136,7 +136,7 @@ def _placement(
                 borrower=borrower,
                 quota_of=state.guests.quota,
                 keeps_data=state.guests.may_keep_data,
-                terms=lambda: (base.lending.terms, is_open(base.lending.terms.hours, base.clock.now_s())),
+                terms=state.guests.admission,
                 withheld=withheld,
                 answered=answered,
             ),

@@ -9,7 +9,9 @@ from veil.chain.events.pace import PollIntervals
 from veil.chain.transactions.keystore import open_signer
 from veil.chain.transactions.signer import Signer
 from veil.config import NodeSettings
+from veil.errors import ConfigInvalid
 from veil.identity import Identity
+from veil.lending.stored import FILE as TERMS_FILE
 from veil.lending.stored import Lending
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.access.listeners import Endpoint
@@ -53,6 +55,8 @@ def make_foundation(settings: NodeSettings) -> Foundation:
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     account = account_config() if settings.runtime == "kubernetes" else None
     lending = Lending(directory)
+    if account is not None and lending.share is not None:
+        raise ConfigInvalid("a Kubernetes cluster cannot lend a fixed share", hint=f"delete {directory / TERMS_FILE}")
     journal = Journal(directory / "journal.db")
     classes = make_classes(settings)
     chain = RegistryChain(

@@ -73,7 +73,7 @@ def _slot_node(base: Foundation, state: ClusterState, circles: Circles, is_off_d
         leaf=leaf,
         life=state.view.life,
         is_home=lambda peer, key: bool(access.told(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id),
-        is_closed=lambda: is_off_duty() or state.viewpoint.status() == "Cordoned",
+        is_closed=lambda slot: is_off_duty() or state.viewpoint.status() == "Cordoned" or slot.text in state.guests.book.notices,
         on_status=circles.status_changed,
         on_gone=circles.instance_gone,
     )

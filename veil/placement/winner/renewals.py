@@ -5,7 +5,7 @@ cadence. Only one of those ranks can end a binding, by its reply. All that a nod
 one message can carry it (:mod:`veil.placement.status.batches`); each node has its own moment.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -20,9 +20,9 @@ from veil.placement.log.leaves import PROOFS_REMEMBERED
 from veil.placement.settings import SILENT_LEASES
 from veil.placement.winner.endorsements import claim_of
 from veil.store.journal import Binding
-from veil.types import PeerId, ReplicaKey, Shard
+from veil.types import PeerId, ReplicaKey, Shard, rfc3339
 from veil.wire.peers.status import StatusDetails, StatusRecord
-from veil.wire.placement.rounds import AnyBound, InstanceStatus, Renew, read_bound
+from veil.wire.placement.rounds import REASON_MAX_CHARS, AnyBound, InstanceStatus, Renew, read_bound
 
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
@@ -49,6 +49,8 @@ class RenewalSchedule:
         """The replicas of which a container may have started."""
         self.moving: frozenset[ReplicaKey] = frozenset()
         """What this node runs and wants to be rid of."""
+        self.notices: Mapping[ReplicaKey, tuple[int, str]] = {}
+        """When this node ends a guest (Unix seconds), and why."""
         self.details: Callable[[ReplicaKey], StatusDetails] = lambda key: StatusDetails()
         """Returns what the agent has to add for home nodes."""
         self._status: dict[ReplicaKey, InstanceStatus] = {}
@@ -74,6 +76,13 @@ class RenewalSchedule:
         for key in keys - self.moving:
             self._due_s[key] = self.local.now()
         self.moving = keys
+
+    def give_notice(self, notices: Mapping[ReplicaKey, tuple[int, str]]) -> None:
+        """Notes that exactly these replicas are under notice, and reports each change at once."""
+        for key, _ in notices.items() ^ self.notices.items():
+            if key in self._due_s:
+                self._due_s[key] = self.local.now()
+        self.notices = notices
 
     def status_of(self, key: ReplicaKey) -> InstanceStatus | None:
         """Returns what the agent last said of the replica."""
@@ -116,8 +125,10 @@ class RenewalSchedule:
     def _record(self, binding: Binding) -> StatusRecord:
         """Returns the binding's record, which keeps its number while nothing changes."""
         key, claim = binding.key, claim_of(binding)
-        renew = Renew(bound=claim.bound, status=self._status_of(binding), moving=key in self.moving and binding.state == "bound")
-        details = StatusDetails() if binding.state == "reserved" else self.details(key)
+        status, details = self._status_of(binding), StatusDetails() if binding.state == "reserved" else self.details(key)
+        if key in self.notices and not self.says_ended(key):
+            status, details = _with_notice(status, details, *self.notices[key])
+        renew = Renew(bound=claim.bound, status=status, moving=key in self.moving and binding.state == "bound")
         last = self._records.get(key)
         if last is None or (last.report, last.endorsements, last.details) != (renew, claim.endorsements, details):
             number = self.local.next_record_number()
@@ -181,3 +192,14 @@ class RenewalSchedule:
     def _receivers(self, shard: Shard, key: ReplicaKey) -> list[PeerId]:
         ranks = self.local.ranking.coordinators(shard, self.local.ranking.term())
         return list(dict.fromkeys([*ranks, *self.local.view.homes(key.object_id)]))
+
+
+def _with_notice(
+    status: InstanceStatus, details: StatusDetails, deadline_s: int, why: str
+) -> tuple[InstanceStatus, StatusDetails]:
+    """Only home nodes learn why. A replica that is not ready keeps its own reason."""
+    notice = f"its node ends it by {rfc3339(deadline_s)}"
+    public = "; ".join(filter(None, (notice, status.message)))[:REASON_MAX_CHARS]
+    in_full = "; ".join(filter(None, (f"{notice}: {why}", details.message or status.message)))[:REASON_MAX_CHARS]
+    reason = status.reason if status.reason and not status.ready else reasons.UNDER_NOTICE
+    return replace(status, reason=reason, message=public), replace(details, message=in_full)

@@ -97,6 +97,10 @@ class Vacancies:
             self._vacant[hash_of(place.leaf)], self._offer_s = vacancy, 0.0
             self._capacity.restore(_room_of(place), vacancy.figures)
 
+    def kept(self) -> list[tuple[ObjectId, Figures]]:
+        """Returns each vacant place's heir and size."""
+        return [(vacancy.heir, vacancy.figures) for vacancy in self._vacant.values()]
+
     # how it is taken
 
     def has(self, place: Bound, heir: Anchored) -> bool:

@@ -173,6 +173,9 @@ def test_strangers_as_root_need_the_operators_word(
 @pytest.mark.parametrize("line", ["", "VEIL_RUNTIME=kubernetes\n", "VEIL_SECRET_RESERVE_PERCENT=5\n"])
 def test_it_proposes_a_secret_reserve_and_sets_none(tmp_path: Path, capsys: pytest.CaptureFixture[str], line: str) -> None:
     (tmp_path / "given").write_text(WHERE + line)
-    assert run(["node", "init", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "given")]) == 0
+    assert (
+        run(["node", "init", "--lend=whatever-is-free", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "given")])
+        == 0
+    )
     assert ("VEIL_SECRET_RESERVE_PERCENT=10" in capsys.readouterr().err) == (not line)
     assert load_settings(tmp_path / "node", {}).secret_reserve_percent == (5 if "RESERVE" in line else 0)

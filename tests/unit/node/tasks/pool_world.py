@@ -90,7 +90,7 @@ class SlotHost:
             leaf=self.leaves.__getitem__,
             life=lambda of: self.world.life.encode(),
             is_home=lambda peer, key: peer in self.world.homes,
-            is_closed=lambda: self.is_cordoned,
+            is_closed=lambda slot: self.is_cordoned,
             on_status=lambda key, status: self.told.append((key, status.phase)),
             on_gone=lambda key: self.told.append((key, "gone")),
         )

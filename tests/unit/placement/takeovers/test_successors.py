@@ -250,3 +250,14 @@ def test_a_pool_runs_nothing_and_ends_without_its_home_node():
     assert 2 * world.settings.lease_s < POOL_MAX_S
     world.pass_s(2 * world.settings.lease_s)
     assert (world.places(pool), world.free()) == ({}, [ROOMY] * 4)
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_replica_under_notice_leaves_no_place_to_its_successor():
+    world = SuccessionWorld()
+    world.settle(workload := world.anchor("web", 1, strategy=IN_PLACE))
+    ((key, (number, _)),) = world.places(workload).items()
+    world.nodes[number].core.renewals.give_notice({key: (1 << 31, "the share has shrunk")})
+    before = world.decisions
+    world.settle(world.anchor("web", 1, strategy=IN_PLACE), within_s=240)
+    assert world.decisions == before + 1

@@ -112,10 +112,17 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
         "message says which.",
         "Run `veil doctor` and nvidia-smi on the node. The node retries with growing pauses.",
     ),
+    "UnderNotice": (
+        Cause.ENDING,
+        "The organisation that lends its node takes the room back. It moves if another node accepts it. Otherwise the node stops "
+        "it at the deadline, with its grace period. Its claims keep their data.",
+        "Save its work, make room elsewhere, or ask the node's operator. It returns when the node allows it, "
+        "but a Pod that runs only once fails.",
+    ),
     "Evicted": (
         Cause.CONTAINER,
         "It exceeded a disk limit, or was furthest above its request when its node ran short. The node stopped it and deleted "
-        "its containers, logs and temporary volumes. The message says why.",
+        "its containers, logs and temporary volumes. Or the node's operator took the room back. The message says why.",
         "Raise the claim's size, the sizeLimit or ephemeral-storage, or write less. It restarts after a pause, "
         "unless its restartPolicy is Never.",
     ),

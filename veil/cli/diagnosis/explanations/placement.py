@@ -147,7 +147,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "SlotLost": (
         Cause.NODE_LOST,
-        "Its slot ended while it ran: the pool was changed or deleted, or the node was drained.",
+        "Its slot ended while it ran: the pool was changed or deleted, or the node was drained or took its room back.",
         "Check what it has done so far, and create it again.",
     ),
     "NodeLost": (

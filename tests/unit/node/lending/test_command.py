@@ -1,0 +1,138 @@
+"""An operator types `veil lend` and `veil node drain --force` at a whole node, which runs one replica of lab."""
+
+import asyncio
+import json
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+from msgspec import structs
+
+from tests.doubles.roles import a_binding, asking
+from tests.unit.access.whole_node import OWNER, whole_node
+from tests.unit.node.world import FIGURES, HELLO, OPERATOR
+from veil.agent.machine.use import Used
+from veil.cli.diagnosis import lending_checks
+from veil.cli.main import run
+from veil.client.blocking import BlockingClient, unix_config
+from veil.client.requests import LENDING_PATH
+from veil.lending.guest_book import GuestBook
+from veil.lending.stored import read_terms
+from veil.lending.terms import WHATEVER_IS_FREE
+from veil.node.lending.capability import LendingCapability
+from veil.node.roles.capability import RolesCapability
+from veil.placement.rules.eligibility import anchored
+from veil.store.rows import OrganisationRow
+from veil.wire.codec import encode
+from veil.wire.steering import Steering
+
+pytestmark = pytest.mark.long(in_ci=True)
+
+
+class Operated:
+    def __init__(self, whole, capsys):
+        self.node, self.world, self._capsys = whole.node, whole.world, capsys
+        self.directory = whole.node.base.settings.directory
+
+    @property
+    def binding(self):
+        return self.node.work.placement.bindings()[0]
+
+    async def veil(self, line, code=0):
+        self._capsys.readouterr()
+        ended = await asyncio.to_thread(run, [*line.split(), "--dir", str(self.directory)])
+        text = "".join(self._capsys.readouterr())
+        assert ended == code, text
+        return text
+
+    async def notices(self, options=""):
+        report = json.loads(await self.veil(f"lend {options} -o json"))
+        return [(notice["name"], notice["organisation"], notice["reason"]) for notice in report["notices"]]
+
+    async def loop(self, kind=LendingCapability, number=0):
+        await next(part for part in self.node.capabilities if isinstance(part, kind)).loops()[number].work()
+
+    async def become(self, status):
+        self.world.register(self.node.base.identity, name="here", status=status)
+        await self.node.state.reader.sync()
+
+
+@pytest.fixture
+async def here(tmp_path, capsys):
+    async with whole_node(tmp_path, secret_reserve_percent=10) as whole:
+        operated, lab = Operated(whole, capsys), OrganisationRow(id=OWNER, name="lab", key=OWNER, seat=bytes(32), joined=1)
+        whole.world.write(lambda writer: writer.put_organisation_record(lab))
+        whole.node.work.placement._core.holdings._put(operated.binding.key, replace(operated.binding, resources=encode(FIGURES)))
+        whole.node.state.follower.caught_up = True
+        await whole.node.listeners.api.listen_unix(tmp_path / "api.sock")
+        yield operated
+
+
+async def test_terms_hold_when_the_command_returns(here):
+    shown = " ".join((await here.veil("lend")).split())
+    for words in ("whatever is free", "lab run, keep data 1 cpu=250m,memory=64Mi unlimited", "withholds up to 10 %"):
+        assert words in shown
+    assert "did you mean lab" in await here.veil("lend 10% --to lap", 1)
+    assert "lend at most cpu=" in await here.veil("lend cpu=9999", 1)
+    assert here.node.base.lending.terms == WHATEVER_IS_FREE
+    assert await here.notices("cpu=200m") == [("hello-1-2", "lab", "ShareExceeded")]
+    assert read_terms(here.directory).share.cpu_milli == here.node.base.lending.share.cpu_milli == 200
+    assert await here.notices("cpu=250m --quota lab:memory=32Mi") == [("hello-1-2", "lab", "QuotaExceeded")]
+    assert here.node.work.hosting.slots.node.is_closed(here.binding.key)
+    assert await here.notices("--quota lab:unlimited --to lab") == []
+    assert "does not lend" in await here.veil("lend --to none")
+    assert (here.binding.state, here.node.state.guests.admits(HELLO)) == ("bound", False)
+    assert "is stopping" in await here.veil("lend --notice 0")
+    assert (here.binding.state, here.node.work.placement.at_once) == ("superseded", set())
+
+
+async def test_memory_in_use_counts_against_a_smaller_share(here):
+    assert await here.notices("memory=64Mi") == []
+    here.node.work.hosting.meter.used = AsyncMock(return_value=[Used(here.binding.key, "main", 0, 65 << 20, 0)])
+    await here.loop(number=1)
+    await here.loop()
+    assert await here.notices() == [("hello-1-2", "lab", "ShareExceeded")]
+
+
+async def test_the_owners_work_keeps_its_room_and_gets_no_notice(here):
+    here.world.transfer(OPERATOR)
+    assert "your own workloads hold 250m" in await here.veil("lend cpu=100%", 1)
+    assert await here.notices("nothing --notice 0 --longest-stay 1s") == []
+    assert (here.binding.state, here.node.state.guests.admits(HELLO)) == ("bound", True)
+
+
+async def test_a_forced_drain_ends_a_daemon_set_unless_the_node_is_uncordoned(here):
+    envelope = structs.replace(anchored(here.node.state.view, HELLO).envelope, steering=Steering(every_node=True))
+    here.world.anchor("Workload", HELLO, encode(envelope))
+    await here.become("Cordoned")
+    assert "and stay: default/hello-1-2" in await here.veil("node drain here")
+    await here.veil("node drain here --force --timeout 0", 2)
+    await here.loop()
+    assert "ends by 20" in await here.veil("node drain here --timeout 0", 2)
+    assert GuestBook(here.directory).is_drained
+    await here.become("Active")
+    assert await here.notices("--notice 0") == []
+    await here.become("Cordoned")
+    await here.veil("node drain here --force --timeout 0", 2)
+    await here.loop()
+    assert here.binding.state == "superseded"
+
+
+async def test_only_the_nodes_operators_see_and_change_the_terms(here):
+    await here.loop(RolesCapability)
+    async with asking(here.directory / "api.sock") as api:
+        for role, code in (("admin", 403), ("node-operator", 200)):
+            await api.create(a_binding(role, role, namespace=""))
+            assert await api.code("GET", LENDING_PATH, user=role) == code
+            assert await api.code("PATCH", LENDING_PATH, {"notice": "1m"}, user=role) == code
+        for path, change in (("", {"notise": "0"}), ("", {"notice": 0}), ("?dryRun=All", {"notice": "0"})):
+            assert await api.code("PATCH", LENDING_PATH + path, change) in (400, 422)
+    assert here.node.base.lending.terms.notice_s == 60
+
+
+async def test_the_doctor_names_the_command_that_hides_the_load(here):
+    with BlockingClient(unix_config(here.directory / "api.sock")) as client:
+        (before,) = await asyncio.to_thread(list, lending_checks.findings(client))
+        await here.veil(before.todo.split("`")[1].removeprefix("veil"))
+        (after,) = await asyncio.to_thread(list, lending_checks.findings(client))
+    assert (before.level, "your own load" in before.said, after.level) == ("warn", True, "ok")

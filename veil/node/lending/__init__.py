@@ -1,0 +1,1 @@
+"""Serves `veil lend`, and ends the guests that the terms do not allow."""

@@ -1,0 +1,37 @@
+"""Adds `veil lend`, and the deadlines of guests, to the node."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from veil.api.sources import ApiSources
+from veil.node.lending.desk import LendingDesk
+from veil.node.lending.reclaiming import MEASURE_S, PERIOD_S, LendingNode, Reclaiming
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+
+
+class LendingCapability(Capability):
+    """Keeps the operator in charge of what the node lends."""
+
+    def __init__(self, node: CoreParts) -> None:
+        state, work, slots = node.state, node.work, node.work.hosting.slots
+        parts = LendingNode(
+            guests=state.guests,
+            placement=work.placement,
+            draining=work.draining,
+            meter=work.hosting.meter,
+            busy_slots=lambda: slots.busy if slots is not None else (),
+        )
+        self._reclaiming = Reclaiming(parts)
+        self._desk = LendingDesk(
+            node.base.settings, state.viewpoint, state.guests, self._reclaiming, lambda: state.follower.caught_up
+        )
+
+    def loops(self) -> Sequence[Periodic]:
+        return (
+            Periodic("notices to guests", self._reclaiming.sync, PERIOD_S),
+            Periodic("memory of guests", self._reclaiming.measure, MEASURE_S, needs_chain=True),
+        )
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, lending=self._desk)

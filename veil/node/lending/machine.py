@@ -1,0 +1,40 @@
+"""Measures the machine from which a share is taken. The founding commands use it before the node exists."""
+
+import shutil
+from contextlib import suppress
+
+from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
+from veil.agent.machine.gpus import NvmlAway, read_nvml
+from veil.agent.volumes import guest_disk
+from veil.config import NodeSettings
+from veil.errors import Conflict
+from veil.lending.shares import FREE, LendableMachine, rounded
+from veil.node.runtimes import make_classes, most_given
+from veil.types import Figures
+
+
+def lendable_machine(settings: NodeSettings) -> LendableMachine:
+    """Returns the node's part of its machine, with all GPUs, used or not. Blocks."""
+    directory, gpu_count = settings.directory.absolute(), 0
+    nearest = next(path for path in (directory, *directory.parents) if path.exists())
+    with suppress(NvmlAway):
+        gpu_count = len(read_nvml()) if make_classes(settings).give_gpus else 0
+    size = rounded(part_of(measure_machine(nearest, gpu_count=gpu_count), settings.capacity_share, most_given(settings)))
+    spare_bytes = guest_disk.largest_bytes(directory) if settings.runtime == "containerd" else shutil.disk_usage(nearest).free
+    return LendableMachine(size=size, most=size.without(SYSTEM_RESERVE), spare_disk_bytes=spare_bytes)
+
+
+def check_runtime(settings: NodeSettings, share_text: str) -> None:
+    """Raises Conflict if the node cannot have a share of that kind."""
+    if settings.runtime == "kubernetes" and share_text != FREE:
+        raise Conflict(
+            "a member that is a Kubernetes cluster cannot lend a fixed share: its room follows the cluster's load",
+            hint="limit guests with --to, --quota, --hours or --longest-stay of `veil lend`",
+        )
+
+
+def check_disk(settings: NodeSettings, share: Figures | None) -> str:
+    """Returns a warning, or nothing. Raises Conflict if the guests' file system cannot have the share's size. Blocks."""
+    if settings.runtime != "containerd":
+        return ""
+    return guest_disk.check_size(settings.directory, None if share is None else share.disk_bytes)

@@ -1,0 +1,144 @@
+"""Gives notice to the guests that the terms exclude, moves those that can move, and ends the rest at their deadline.
+
+An ended replica waits like any other that has no node, and its claims stay. Only the terms keep it away, so it returns as soon
+as they allow it.
+"""
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+
+from veil.agent.ports import UseMeter
+from veil.lending.notices import WORDS, GuestPlace, decide_notices
+from veil.lending.stays import Stay, follow_stays
+from veil.lending.terms import WHATEVER_IS_FREE
+from veil.node.draining import Draining
+from veil.node.guests import Guests
+from veil.placement.rules.eligibility import anchored
+from veil.placement.service import PlacementService
+from veil.store.journal import Binding
+from veil.types import NOTHING, Figures, ObjectId, ReplicaKey
+from veil.wire.codec import decode
+from veil.wire.objects import Resources
+from veil.wire.steering import Steering
+
+log = logging.getLogger(__name__)
+
+PERIOD_S = 1.0
+MEASURE_S = 20.0
+
+START_S = 60.0
+"""How long a node that starts waits for the chain, and for its agent to say which replicas have finished meanwhile."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LendingNode:
+    """Holds what reclaiming uses of its node."""
+
+    guests: Guests
+    placement: PlacementService
+    draining: Draining
+    meter: UseMeter
+    busy_slots: Callable[[], Collection[ReplicaKey]]
+
+
+class Reclaiming:
+    """Carries out :func:`veil.lending.notices.decide_notices`. :meth:`sync` is level-triggered."""
+
+    def __init__(self, node: LendingNode) -> None:
+        self._node = node
+        self._guests, self._book, self._placement = node.guests, node.guests.book, node.placement
+        self._local = node.placement.local
+        self._waits_until_s = self._local.now() + START_S
+        self._used_bytes: Counter[ReplicaKey] = Counter()
+
+    def unfinished(self) -> list[Binding]:
+        """Returns the bindings that hold room, the owner's too."""
+        phases = ((binding, self._placement.said(binding.key)) for binding in self._placement.bindings())
+        return [binding for binding, status in phases if status is None or status.phase not in ("Succeeded", "Failed")]
+
+    def figures(self, binding: Binding) -> Figures:
+        """Returns the room that is promised to a replica."""
+        workload = anchored(self._local.view, binding.object_id)
+        overhead_bytes = self._local.traits.overhead_bytes(workload.envelope.selected_labels if workload else {})
+        return decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes)
+
+    async def measure(self) -> None:
+        """Reads how much memory guests use, if a share or a quota limits it."""
+        workloads = frozenset(binding.object_id for binding in self._of_guests())
+        used_bytes: Counter[ReplicaKey] = Counter()
+        terms = self._guests.lending.terms
+        if workloads and (terms.share is not None or terms.quotas):
+            for container in await self._node.meter.used(workloads):
+                used_bytes[container.key] += container.memory_bytes
+        self._used_bytes = used_bytes
+
+    async def sync(self) -> None:
+        """Without the chain the node cannot tell whose a replica is, and only keeps the deadlines that it has given."""
+        bindings, has_read_chain = self._of_guests(), self._local.has_read_chain()
+        is_known = all(binding.state != "bound" or self._placement.said(binding.key) for binding in bindings)
+        if has_read_chain and is_known:
+            self._waits_until_s = float("-inf")
+        if self._local.now() < self._waits_until_s:
+            return
+        now_s = int(self._guests.clock.now_s())
+        if has_read_chain:
+            self._decide(bindings, now_s)
+        self._carry_out([binding for binding in bindings if binding.key.text in self._book.notices], now_s)
+
+    def _of_guests(self) -> list[Binding]:
+        return [binding for binding in self.unfinished() if not self._guests.owns(binding.object_id)]
+
+    def _decide(self, bindings: list[Binding], now_s: int) -> None:
+        book, guests, terms = self._book, self._guests, self._guests.lending.terms
+        if (own := guests.projection.node(self._local.peer)) is not None and own.status == "Active":
+            book.is_drained = False
+        present = {guests.stay_name(binding.object_id) for binding in bindings if binding.state != "reserved"}
+        book.stays = follow_stays(book.stays, present, terms, now_s)
+        if terms == WHATEVER_IS_FREE and not book.is_drained:
+            book.notices = {}
+        else:
+            before = book.notices
+            book.notices = decide_notices(terms, self._places(bindings, now_s), before, now_s, is_drained=book.is_drained)
+            for name in sorted(book.notices.keys() - before.keys()):
+                log.info("guest %s gets notice: %s", name, WORDS[book.notices[name].cause])
+        book.save()
+
+    def _places(self, bindings: list[Binding], now_s: int) -> list[GuestPlace]:
+        guests, places = self._guests, []
+        for binding in bindings:
+            workload = anchored(self._local.view, binding.object_id)
+            steering = workload.envelope.steering if workload else Steering()
+            place = GuestPlace(
+                name=binding.key.text,
+                organisation=guests.organisation(binding.object_id),
+                figures=self.figures(binding) if workload else NOTHING,  # a deleted one displaces no other
+                stay=self._book.stays.get(guests.stay_name(binding.object_id), Stay(now_s)),
+                used_memory_bytes=self._used_bytes[binding.key] if workload else 0,
+                has_begun=binding.state != "reserved",
+                has_data=steering.leaves_data,
+                can_move=not (steering.belongs_to_nodes or steering.once),
+                is_passing=binding.state == "superseded",
+            )
+            places.append(place)
+        for number, (heir, figures) in enumerate(self._placement.kept_places()):
+            if not guests.owns(heir):
+                organisation, name = guests.organisation(heir), f"kept-{number}"
+                places.append(
+                    GuestPlace(name=name, organisation=organisation, figures=figures, stay=Stay(now_s), is_passing=True)
+                )
+        return places
+
+    def _carry_out(self, bindings: list[Binding], now_s: int) -> None:
+        notices = {binding.key: self._book.notices[binding.key.text] for binding in bindings}
+        self._placement.give_notice({key: (notice.deadline_s, WORDS[notice.cause]) for key, notice in notices.items()})
+        # A workload moves one replica at a time, so that it keeps serving. A slot lets its tasks finish first.
+        turns: dict[ObjectId, ReplicaKey] = {}
+        busy = self._node.busy_slots()
+        for binding in sorted(bindings, key=lambda binding: binding.key):
+            if binding.state != "superseded" and now_s >= notices[binding.key].deadline_s:
+                self._placement.reclaim(binding.key)
+            elif binding.state != "reserved" and binding.key not in busy:
+                turns.setdefault(binding.object_id, binding.key)
+        self._node.draining.under_notice = frozenset(turns.values())
