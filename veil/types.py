@@ -91,6 +91,8 @@ LABEL_REPLICA = "veil.dev/replica"
 TEMPLATE_GENERATION = "veil.dev/template-generation"
 """This annotation says in which generation what a Workload runs, or where it may run, last changed."""
 
+LABEL_BORROWER = "veil.dev/borrower"
+"""A lender's API shows each guest with this label, which names the guest's organisation."""
 LABEL_WORKLOAD = "veil.dev/workload"
 """The label of an Instance, and of its Pod, that names its Workload."""
 
@@ -170,6 +172,8 @@ class LogOptions:
     """When it arrived, before each line."""
     previous: bool = False
     """Of the run before the container's last restart, which is not followed."""
+    for_site: bool = False
+    """True if the reader looks after the datasets of its own organisation, whose rules then do not bind it."""
 
 
 def rfc3339(at_s: float) -> str:

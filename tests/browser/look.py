@@ -44,6 +44,7 @@ SCREENS = {
     "sources": "sources",
     "source": "sources/default/billing",
     "events": "events",
+    "lending": "lending",
 }
 LOOKS = {"light": ((1200, 800), "light"), "dark": ((1200, 800), "dark"), "narrow": ((390, 800), "light")}
 NOWHERE_ELSE = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"

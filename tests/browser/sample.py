@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
+from tests.doubles.lending import SampleUsage, a_guest
 from tests.unit.node.backups.home import OLD, BackupHome
 from veil import __version__
 from veil.access.users import ApiUser, Credential, Grant
@@ -324,12 +325,13 @@ async def sample_node(directory: Path, home: BackupHome, **sources: Any) -> Fake
     """Started; its socket is ``directory``'s api.sock. ``home`` has its backups."""
     node = FakeNode(directory)
     node.give(use=Use(), rounds=Rounds(), schedule=Schedule(), overview=Overview(), datasets=datasets(directory))
-    node.give(backups=home.backups, authenticators=(Roles(),), **sources)
+    node.give(usage=SampleUsage(), backups=home.backups, authenticators=(Roles(),), **sources)
     home.lasts_s = dict.fromkeys(("list", "copy", "restore"), 0.0)
     await home.claim()
     for stored in (*home.store.list("PersistentVolumeClaim"), *home.store.list("ConfigMap")):
         node.store.put(stored)
-    for obj in objects():
+    node.logs.lines["train-1-0"] = [b"epoch 3 of 5\n"]
+    for obj in (*objects(), a_guest("train", "lab"), a_guest("tiles", "city")):
         node.store.put(obj)
     node.auditor.reports = {f"7-{10 + number}-0": REPORT for number in range(3)}
     for number in range(3):

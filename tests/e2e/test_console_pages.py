@@ -39,6 +39,7 @@ SHOWS = {
     "sources": "2 Git sources",
     "source": "the server refused the key",
     "events": "it has stopped answering",
+    "lending": "Any hours of lisbon",
 }
 SCROLLS = """[document.documentElement, ...document.querySelectorAll("nav, .rows, .list")]
   .some((one) => one.scrollWidth > one.clientWidth)"""

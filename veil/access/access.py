@@ -33,6 +33,23 @@ class Access:
         node = self._projection.node(peer)
         return node is not None and node.is_member
 
+    def common_account(self, account: Address) -> Address:
+        """Returns the account that stands for all which share the rights of ``account``.
+
+        Only a founded cluster gives an organisation's accounts common rights. Elsewhere it includes a node's buyer.
+        """
+        return account if self._projection.council() is None else self._projection.organisation_of(account)
+
+    def are_siblings(self, peer: PeerId, other: PeerId) -> bool:
+        """True if both are members, and one organisation has agreed to operate both."""
+        nodes = map(self._projection.members().get, (peer, other))
+        accounts = [self.common_account(node.operator) for node in nodes if node is not None and node.confirmed_operator]
+        return len(accounts) == 2 and accounts[0] == accounts[1]
+
+    def siblings(self, peer: PeerId) -> list[PeerId]:
+        """Returns the other nodes of the organisation of ``peer``."""
+        return [other for other in self._projection.members() if other != peer and self.are_siblings(peer, other)]
+
     def parties(self, peer: PeerId, namespace: NamespaceId) -> frozenset[Party]:
         """What ``peer`` is to the namespace, as far as the registry says. Only a member is more than a reader of the chain."""
         node = self._projection.node(peer)

@@ -18,7 +18,7 @@ class Party(StrEnum):
     COORDINATOR = "the coordinator"
     COMMITTEE = "the committee"
     WINNER = "winners"
-    """Nodes that run a replica of the namespace."""
+    """Nodes that run a replica of the namespace. The other nodes of their organisation read its status, log and use."""
     VIEWER = "viewers"
     """Accounts with the right to view the namespace, its owner among them, and nodes that they operate."""
     HOME = "home nodes"
@@ -38,6 +38,8 @@ class Content(StrEnum):
     TRANSCRIPTS = "transcripts of rounds"
     NODE = "free capacity, metrics and troubles of a node"
     ROLES = "roles and bindings, which only the nodes of one organisation share"
+    LENDING = "lists of guests, and sums of lent and borrowed hours, which only the nodes of one organisation share"
+    HOURS = "hours that a namespace has held on a node"
 
 
 class Extent(StrEnum):
@@ -65,6 +67,8 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.TRANSCRIPTS: _for(Party.COMMITTEE, own=(Party.COORDINATOR,)),
     Content.NODE: _for(),
     Content.ROLES: _for(),
+    Content.LENDING: _for(),
+    Content.HOURS: _for(own=(Party.WINNER, Party.VIEWER)),
 }
 """Of a node itself its operator reads everything, and of NODE nobody else anything."""
 
@@ -112,7 +116,12 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "round/2": TAKEN,
     "status/1": TAKEN,
     # within an organisation
+    "guests/1": (Content.LENDING, Content.PLACES),
     "roles/1": (Content.ROLES,),
+    "site-logs/1": (Content.LOGS,),
+    "usage-sums/1": (Content.LENDING, Content.HOURS),
+    # for the organisation that has borrowed
+    "usage-statement/1": (Content.HOURS,),
     # about a namespace
     "audit/1": (Content.PLACES, Content.TRANSCRIPTS),
     "autoscalers/1": (Content.SEALED,),
@@ -170,6 +179,7 @@ ROUTES: Mapping[str, Content] = {
     "/apis/veil.dev/v1alpha1/invitations/{name}/approval": Content.NODE,
     "/apis/veil.dev/v1alpha1/lending": Content.NODE,
     "/apis/veil.dev/v1alpha1/overview": Content.PUBLISHED,
+    "/apis/veil.dev/v1alpha1/usage": Content.LENDING,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/copies": Content.SEALED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/restore": Content.SECRETS,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/undelete": Content.SECRETS,

@@ -50,14 +50,14 @@ class InstanceSessions:
 
         Its name may be left out when there is one (init containers aside). Raises NotFound, InvalidInput, Forbidden.
         """
-        datasets = await self._open(key, Permission.LOGS)
+        datasets = frozenset() if options.for_site else await self._open(key, Permission.LOGS)
         kept = self._kept_logs.of(key).containers
         only = kept[0] if len(kept) == 1 else _only_container(self._assignments.get(key))
         name = self._logs.choose(key.text, options.container or only)
         pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._may_write(key, name))
         async with contextlib.aclosing(pieces):
             async for piece in pieces:
-                if self._datasets is not None:  # the site may withdraw its permission while the owner follows
+                if self._datasets is not None and not options.for_site:  # the site may withdraw its permission meanwhile
                     datasets |= self._datasets.datasets_at(key, self._assignments.get(key))
                     self._datasets.check(key, datasets, Permission.LOGS)
                 yield piece

@@ -27,3 +27,11 @@ class DatasetSource(Protocol):
     def approve(self, name: str, request: str, *, by: str, note: str) -> Obj:
         """Approves the program that waits under the id ``request``. Raises Forbidden, NotFound."""
         ...
+
+
+class UsageSource(Protocol):
+    """Adds up what the node's organisation has lent and borrowed."""
+
+    async def report(self, since: str, until: str) -> Obj:
+        """Returns the hours between two dates, or durations before now. Raises InvalidInput, Unavailable."""
+        ...

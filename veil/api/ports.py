@@ -180,6 +180,8 @@ class Caller:
 
     name: str
     controllers: bool = False
+    sees_guests: bool = False
+    """True for the people and tools of the node's own organisation."""
     visible: Callable[[Obj], bool] = lambda obj: True
     """Which objects exist for this caller. Asked anew for every object and event."""
     user: ApiUser | None = None

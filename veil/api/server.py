@@ -60,7 +60,7 @@ class ApiServer:
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
-        caller = Caller(name="users")
+        caller = Caller(name="users", sees_guests=True)
         bearer = authentication.bearer(token, self._sources.authenticators)
         app, at = application(self._backend(caller), *self._noted(caller), bearer), WebPort(context)
         at.watch(app)
@@ -73,7 +73,7 @@ class ApiServer:
 
     async def listen_unix(self, path: Path) -> None:
         """Listens for this machine, and lets in every process that may open the socket (mode 0600)."""
-        caller = Caller(name="local")
+        caller = Caller(name="local", sees_guests=True)
         narrowing = authentication.narrowing(self._sources.authenticators)
         await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), narrowing)
 

@@ -10,7 +10,7 @@ from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
-from veil.api.overview import DatasetSource, OverviewSource
+from veil.api.overview import DatasetSource, OverviewSource, UsageSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, Previewer, UplinkSource
 from veil.api.rounds import RoundSource
 from veil.api.timelock_queue import ScheduleSource
@@ -40,6 +40,7 @@ class ApiSources:
     backups: BackupSource | None = None
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None
+    usage: UsageSource | None = None
     sign_ins: SignIns | None = None
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""

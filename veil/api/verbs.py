@@ -23,6 +23,7 @@ from veil.api.changes import check_change, check_unread_claims, is_unchecked
 from veil.api.field_managers import VEIL, noted
 from veil.api.field_managers import apply as apply_fields
 from veil.api.fields import as_served, check_fields
+from veil.api.guests import GUEST, WithGuests
 from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
@@ -98,9 +99,25 @@ class Verbs:
 
     def read(self, caller: Caller, target: RequestTarget) -> Obj:
         """Returns one object as ``caller`` sees it. Raises NotFound."""
+        if (guest := self.guest_of(caller, target)) is not None:
+            return self._shown(caller, target.kind, guest)
         if target.kind == POD and (meant := self.bare_pod(target)) and not self.instance_of(target):
             return self._shown(caller, BARE_POD, self._live(caller, meant))
         return self._shown(caller, target.kind, self._live(caller, target))
+
+    def objects_for(self, caller: Caller) -> WithGuests:
+        return WithGuests(self._store, caller.sees_guests)
+
+    def guest_of(self, caller: Caller, target: RequestTarget) -> Obj | None:
+        """Returns the Instance that is meant, by any of its names, if ``caller`` sees it as a guest."""
+        if target.kind.stored != "Instance":
+            return None
+        objects, namespace, name = self.objects_for(caller), target.namespace, target.name
+        if target.kind == POD and not objects.guest(namespace, name):
+            meant = self.instance_of(target) or pod_names.called(self._store, namespace, name, GUEST)
+            name = meant["metadata"]["name"] if meant else name
+        instance = objects.guest(namespace, name) and objects.find("Instance", namespace, name)
+        return instance if instance and caller.visible(instance) and is_shown(target.kind, instance) else None
 
     def instance_of(self, target: RequestTarget) -> Obj | None:
         """Returns the Instance that a pod shows, by any of its names."""
@@ -121,7 +138,7 @@ class Verbs:
     def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
         """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
         match, kind = self.matcher(caller, target, query), target.kind
-        listed = self._store.list(kind.stored, target.namespace or None)
+        listed = self.objects_for(caller).list(kind.stored, target.namespace or None)
         found = [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
         if kind == POD:
             running = (obj for obj in listed if not pod_names.is_left(self._store, obj))
@@ -283,6 +300,7 @@ class Verbs:
         Raises NotFound, Forbidden, Rejected, Conflict.
         """
         rights.check_delete(caller, target.kind)
+        self.objects_for(caller).refuse_guest(target.kind.stored, target.namespace, target.name)
         check_changeable(RoleKey(target.kind.stored, target.namespace, target.name))
         live = self._live(caller, target)
         for key, known in (("uid", identity_of(target.kind, live)), ("resourceVersion", live["metadata"]["resourceVersion"])):

@@ -16,6 +16,7 @@ from typing import Any, Literal
 import msgspec
 from aiohttp import web
 
+from veil.api.guests import WithGuests
 from veil.api.kinds import POD, Kind
 from veil.api.kubernetes.held_pods import HeldPods, with_last_status
 from veil.api.status import status_of
@@ -24,7 +25,7 @@ from veil.api.targets import is_true
 from veil.errors import InvalidInput, VeilError
 from veil.kube_rules.selectors import Match
 from veil.rollout.instance import PLAN_HEADER, can_change_plan
-from veil.store.objects import Gone, ObjectStore, WatchEvent
+from veil.store.objects import Gone, WatchEvent
 from veil.types import Obj
 
 BOOKMARK_PERIOD_S = 30.0
@@ -59,7 +60,7 @@ class Watch:
 
     def __init__(
         self,
-        store: ObjectStore,
+        objects: WithGuests,
         kind: Kind,
         match: Match,
         show: Show,
@@ -70,7 +71,8 @@ class Watch:
         held: HeldPods | None = None,
     ) -> None:
         self._held = held
-        self._store = store
+        self._objects = objects
+        self._store = objects.store
         self._kind = kind
         self._match = match
         self._concerned = concerned
@@ -90,7 +92,7 @@ class Watch:
         try:
             since = self._store.resource_version if not self._since else self._since
             first = self._first(since)
-            events = self._store.watch(self._kind.stored, since, also="Workload" if self._held else "")
+            events = self._objects.watch(self._kind.stored, since, *(["Workload"] if self._held else []))
             if first:
                 yield first
             async for line in self._follow(partial(self._next_line, events, is_news), closing, reset, since):
@@ -101,7 +103,7 @@ class Watch:
     def _first(self, since: int) -> bytes:
         """What is there already: sent when the client gave no version, else only remembered."""
         chunks = []
-        for obj in self._store.list(self._kind.stored):
+        for obj in self._objects.list(self._kind.stored):
             if self._since and int(obj["metadata"]["resourceVersion"]) > since:
                 continue
             matches = self._match(obj)

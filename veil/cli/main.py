@@ -46,6 +46,7 @@ SECTIONS = {
         "why": ("diagnosis.why", "explain why something waits, and what to do"),
         "logs": ("instances.logs", "print the logs of an instance or a workload"),
         "top": ("instances.top", "show the CPU and memory that instances use"),
+        "usage": ("instances.usage", "add up the hours that you lent and borrowed"),
         "wait": ("objects.wait", "wait for a condition or a deletion"),
         "exec": ("instances.exec", "run a command in a container"),
         "cp": ("instances.cp", "copy files to and from containers"),

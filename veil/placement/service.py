@@ -135,6 +135,7 @@ class PlacementService:
         self._transcripts = storage.transcripts
         self._chain = chain
         self._binding_callbacks: list[Callable[[], None]] = []
+        self._status_callbacks: list[Callable[[], None]] = []
         self._coordination_callbacks: list[Callable[[], None]] = []
         cut_off = CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4)
         liveness = MeshLiveness(mesh, node.clock)
@@ -255,6 +256,8 @@ class PlacementService:
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Takes what the agent says of a replica; it goes out with the next renewal."""
         self._core.status_changed(key, status)
+        for callback in self._status_callbacks:
+            callback()
         self._stir()
 
     def set_details(self, details: Callable[[ReplicaKey], StatusDetails]) -> None:
@@ -335,6 +338,10 @@ class PlacementService:
     def subscribe_bindings(self, callback: Callable[[], None]) -> None:
         """Has ``callback`` called after every change of :meth:`bindings`."""
         self._binding_callbacks.append(callback)
+
+    def subscribe_statuses(self, callback: Callable[[], None]) -> None:
+        """Has ``callback`` called after every change of :meth:`said`."""
+        self._status_callbacks.append(callback)
 
     def subscribe_coordination(self, callback: Callable[[], None]) -> None:
         """Has ``callback`` called when this node begins or ceases to act for a shard."""

@@ -117,6 +117,8 @@ class ObjectStore:
         self._any_change = asyncio.Event()
         self._subscribers: dict[str, builtins.list[Callable[[WatchEvent], None]]] = {}
         self._dirty: set[Key] = set()
+        self.unwritten_kinds: set[str] = set()
+        """Objects of these kinds never reach the disk."""
         self._later: asyncio.TimerHandle | None = None
         self._batches = 0
         self._behind = False
@@ -186,8 +188,8 @@ class ObjectStore:
         """How many there are, in all namespaces."""
         return len(self._objects.get(kind, ()))
 
-    def watch(self, kind: str, since_rv: int, *, also: str = "") -> AsyncIterator[WatchEvent]:
-        """Every change of ``kind``, and of the kind ``also``, after ``since_rv``, in order, without end.
+    def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
+        """Every change of ``kind``, and of the kinds ``also``, after ``since_rv``, in order, without end.
 
         Raises Gone, at once or (for a reader that falls behind by WATCH_WINDOW_EVENTS) later.
         """
@@ -198,7 +200,7 @@ class ObjectStore:
             )
         window = self._window(kind)
         window.after(since_rv)
-        return self._watch_both(window, self._window(also), since_rv) if also else self._watch(window, since_rv)
+        return self._watch_several([window, *map(self._window, also)], since_rv) if also else self._watch(window, since_rv)
 
     def subscribe(self, kind: str, callback: Callable[[WatchEvent], None]) -> None:
         """Has ``callback`` (quick, raises nothing, writes nothing) called with every change of ``kind``."""
@@ -214,9 +216,9 @@ class ObjectStore:
                 rv = event.rv
                 yield event
 
-    async def _watch_both(self, one: _Window, other: _Window, rv: int) -> AsyncIterator[WatchEvent]:
+    async def _watch_several(self, windows: builtins.list[_Window], rv: int) -> AsyncIterator[WatchEvent]:
         while True:
-            events = sorted(one.after(rv) + other.after(rv), key=lambda event: event.rv)
+            events = sorted((event for window in windows for event in window.after(rv)), key=lambda event: event.rv)
             if not events:
                 await self._any_change.wait()
             for event in events:
@@ -280,7 +282,8 @@ class ObjectStore:
             self._orders.pop(key[0], None)
         for groups in self._groups.get(key[0], {}).values():
             groups.changed(key[1:])
-        self._dirty.add(key)
+        if key[0] not in self.unwritten_kinds:
+            self._dirty.add(key)
         self._flush()
         self._window(key[0]).add(event)
         self._any_change.set()

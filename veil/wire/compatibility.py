@@ -78,4 +78,5 @@ CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name 
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload
+GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -24,6 +24,7 @@ from veil.wire.peers.containers import ContainersQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
+from veil.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
 from veil.wire.peers.logs import LogNext, LogOpen
 from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.peers.posts import PostQuestion
@@ -79,6 +80,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "exec-input/1": [ExecInput(session=OPEN, data=b"okapi-commands")],
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],
+        "guests/1": [GuestsQuestion()],
         "holders/1": [Holding(whole=True, added=(), dropped=(), digest=bytes(32))],
         "holdings/1": [HoldingsQuestion(shards=(ShardEnd(shard=shard_of(HELLO), sequence=0),))],
         "kept/1": [KeptContents(digests=tuple(whole.world.mesh.blobs))],
@@ -107,10 +109,13 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "service-wanted/1": [ServiceWanted(places=())],
         "services/2": [ServicesQuestion(namespace=SPACE)],
         "services/3": [ServicesQuestion(namespace=SPACE)],
+        "site-logs/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "soon/1": [b""],
         "source-events/1": [of],
         "sources/1": [of],
         "status/1": [pad_to_class(encode(StatusBatch(entries=(StatusRecord(number=1, report=renew), 1))))],
+        "usage-statement/1": [StatementQuestion(0, 9000)],
+        "usage-sums/1": [SumsQuestion((0, 9000))],
         "use/1": [UseQuestion(objects=(HELLO,))],
         "use/2": [UseQuestion(objects=(HELLO,))],
         "containers/1": [ContainersQuestion(replicas=((HELLO, 1, 0),))],

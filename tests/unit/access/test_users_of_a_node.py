@@ -14,6 +14,7 @@ from tests.unit.access.whole_node import OWNER, SPACE, Whole, whole_node
 from veil.access.table import Content
 from veil.api.access.authentication import OPEN_PATHS
 from veil.api.discovery import documents
+from veil.api.guests import GUEST
 from veil.chain.records import Right
 from veil.client import fits
 from veil.client.kinds import PODS, WORKLOADS
@@ -72,7 +73,9 @@ async def test_a_request_also_needs_the_right_in_the_registry(whole: Whole, api:
     assert await api.can("ada", **shell)
     whole.world.homes(whole.peers["home node"].peer)
     assert not await api.can("ada", **shell)
-    assert await api.code("GET", PODS.path("default", "hello-1-2", "log"), user="ada") == 403, "although it runs here"
+    assert await api.code("GET", PODS.path("default", "hello-1-2", "log"), user="ada") == 200, "the namespace has a guest here"
+    whole.world.store.delete(GUEST, "default", "hello-1-0")
+    assert await api.code("GET", PODS.path("default", "hello-1-2", "log"), user="ada") == 403
 
 
 async def test_no_other_organisation_reads_a_binding(whole: Whole, api: Asker, tmp_path: Path) -> None:

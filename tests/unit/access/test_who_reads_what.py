@@ -3,13 +3,15 @@
 import stat
 from collections import defaultdict
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from tests.unit.access.api_paths import BY_OBJECT, answers, paths, routes
 from tests.unit.access.questions import OF_THE_MESH, ask, open_some, questions
-from tests.unit.access.whole_node import Whole, whole_node
+from tests.unit.access.whole_node import OWNER, Whole, whole_node
+from tests.unit.node.world import OPERATOR
 from tests.unit.surface.wire import wire
 from veil.access.access import Access
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Extent, Party, reads
@@ -69,8 +71,8 @@ async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Pat
     await whole.node.listeners.api.listen_unix(tmp_path / "own.sock")
     asked = await paths(whole.node.listeners.api, tmp_path / "own.sock")
     shown = {content for _, body in (await answers(tmp_path / "own.sock", asked)).values() for content in whole.found(body)}
-    assert Content.NODE in shown
-    found[Party.HOME] |= shown - {Content.NODE}
+    assert {Content.NODE, Content.LENDING} <= shown
+    found[Party.HOME] |= shown - {Content.NODE, Content.LENDING}
     kept = whole.found(*whole.world.mesh.blobs.values())
     anchored = whole.found(*(row.envelope for kind in ANCHORED.values() for row in whole.node.state.projection.objects(kind)))
     assert (anchored, kept) == ({Content.PUBLISHED}, {Content.PUBLIC}), "what the chain has, and what members keep for each other"
@@ -78,6 +80,23 @@ async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Pat
         promised = {content for content in Content if READERS[content][party] is Extent.ALL}
         open_to_it = anchored if party is Party.READER else anchored | kept
         assert promised <= found[party] | open_to_it, f"the table promises more to {party}"
+
+
+@pytest.mark.long(in_ci=True)
+async def test_guests_are_for_the_lender_s_machines_and_hours_for_both_sides(whole: Whole) -> None:
+    whole.node.state.follower.caught_up = True
+    row = whole.node.state.projection.node(whole.peers["member"].peer)
+    assert row is not None
+    for changed, expected in (
+        (replace(row, operator=OPERATOR), {Content.LENDING, Content.HOURS, Content.PLACES, Content.LOGS}),
+        (replace(row, operator=OPERATOR, info=None), set()),
+        (replace(row, operator=OWNER), {Content.HOURS, Content.PLACES, Content.LOGS, Content.SEALED}),
+        (row, set()),
+    ):
+        whole.world.write(lambda writer, changed=changed: writer.put_node(changed))
+        assert await told(whole, "member") == expected
+    for name in ("viewer", "home node"):
+        assert not whole.found(*await ask(whole, whole.peers[name], "site-logs/1")), "they would get around a dataset's rules"
 
 
 async def test_tasks_need_a_home_node_whose_operator_may_write_workloads(whole: Whole) -> None:

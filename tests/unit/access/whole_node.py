@@ -15,6 +15,7 @@ from msgspec import inspect
 from msgspec.structs import replace
 
 from tests.doubles.holders import admitted
+from tests.doubles.lending import a_guest
 from tests.doubles.mesh.network import FakeMesh
 from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, World
@@ -36,6 +37,8 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.service import PlacementService
 from veil.runtime.ports import ExecSession
 from veil.store.journal import Binding
+from veil.store.journal.amounts import Amounts
+from veil.store.journal.usage import LENT, UsageMeter, UsageSpan
 from veil.store.rows import NodeRow
 from veil.types import Address, Epoch, Generation, LogOptions, ObjectId, PeerId, ReplicaKey, RoundId
 from veil.wire.codec import encode
@@ -61,6 +64,8 @@ SIGNS: dict[Content, tuple[bytes, ...]] = {
     Content.COMMANDS: (b"okapi-commands",),
     Content.TRANSCRIPTS: (b"okapi-transcripts",),
     Content.NODE: (b"okapi-node", b"# HELP veil_"),
+    Content.LENDING: (b"okapi-lending", b"veil/hosted-guest.1"),
+    Content.HOURS: (b"okapi-hours",),
 }
 
 
@@ -157,6 +162,9 @@ class Whole:
         await node.state.reader.sync_placements()
         self._report()
         self._store()
+        meter = UsageMeter(LENT, own, b"okapi-hours".ljust(16), OWNER, "okapi-lending")
+        node.base.journal.usage.add(own, [UsageSpan(meter, 1000, 2000, Amounts(cpu=1))], 2000)
+        node.state.store.put(a_guest("hello", "okapi-lending", "default"))
 
     def _report(self) -> None:
         """Two replicas run on winners and one here, all placed by one round."""

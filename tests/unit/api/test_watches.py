@@ -13,6 +13,7 @@ from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.calls import calls
 from tests.waiting import ENOUGH_S, until
 from veil.api import watches
+from veil.api.guests import WithGuests
 from veil.api.kinds import INSTANCE
 from veil.api.watches import Watch
 from veil.client.answers import Change
@@ -33,7 +34,7 @@ class Listener:
         self.closing, self.reset = asyncio.Event(), asyncio.Event()
         concerned = selector(fields=lasting(query.get("fieldSelector", "")))
         shown = lambda o: match(o) and o["metadata"]["name"] not in unseen  # noqa: E731
-        watch = Watch(node.store, INSTANCE, shown, lambda o: o, query, concerned=concerned)
+        watch = Watch(WithGuests(node.store, sees_guests=True), INSTANCE, shown, lambda o: o, query, concerned=concerned)
         self._lines = watch.lines(self.closing, self.reset)
 
     async def next(self, count: int = 1) -> list[tuple[str, str]]:
@@ -126,7 +127,9 @@ async def test_bookmarks_never_run_ahead_of_events(served: FakeNode, monkeypatch
         time.sleep(0.003)
         return True
 
-    watch = Watch(served.store, INSTANCE, busy, lambda o: o, {"allowWatchBookmarks": "true"}, concerned=busy)
+    watch = Watch(
+        WithGuests(served.store, sees_guests=True), INSTANCE, busy, lambda o: o, {"allowWatchBookmarks": "true"}, concerned=busy
+    )
     lines = watch.lines(asyncio.Event(), asyncio.Event())
 
     async def write() -> None:

@@ -9,15 +9,15 @@ from veil.store.objects import ObjectStore
 from veil.types import Obj, metadata_of
 
 
-def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
-    """Returns the newest Instance whose programs know themselves by ``name``."""
+def called(store: ObjectStore, namespace: str, name: str, kind: str = "Instance") -> Obj | None:
+    """Returns the newest Instance, or guest, whose programs know themselves by ``name``."""
     workload, replica = store.find("Workload", namespace, name), "0"
     if workload is None or not is_bare(workload["spec"]):
         before, _, replica = name.rpartition("-")
         workload = store.find("Workload", namespace, before)
         if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
             return None
-    mine = store.grouped("Instance", _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
+    mine = store.grouped(kind, _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
     return max((one for one in mine if not is_left(store, one)), key=lambda one: int(one["spec"]["generation"]), default=None)
 
 

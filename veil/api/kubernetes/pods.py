@@ -16,13 +16,16 @@ from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import claim_name
 
 
-def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None) -> Obj:
-    """Returns the Pod that shows ``instance``. ``revision`` has the Instance's own template, if this node has kept that."""
+def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted: Obj | None = None) -> Obj:
+    """Returns the Pod that shows ``instance``. ``revision`` has the Instance's own template, if this node has kept that.
+
+    ``hosted`` has the containers of a guest, for lack of a template.
+    """
     is_older = revision and workload and desired_of(workload).generation != revision["spec"]["revision"]
     ran = revision["spec"]["workload"] if revision and is_older else workload or {}
     template: Obj = (ran.get("spec") or {}).get("template") or {}
     status: Obj = instance.get("status") or {}
-    written = _written(ran) if template else {}
+    written = _written(ran) if template else hosted or {}
     spec = written | {
         "containers": written.get("containers") or [{"name": "main", "image": ""}],
         "nodeName": status.get("node", ""),

@@ -54,6 +54,8 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     if form in ("condition", "reason"):
         found = find_condition(obj, path)
         return found.get("status", "Unknown") if form == "condition" else found.get("reason", "")
+    if form == "label":
+        return dig(obj, ["metadata", "labels", path]) or "<none>"
     if form == "lasting" and obj["metadata"].get("deletionTimestamp"):
         return "Terminating"
     if form == "ratio":

@@ -5,6 +5,7 @@ import msgspec
 from veil.api.access.read_only_accounts import as_seen
 from veil.api.access.redacted_backups import claim_for_guests
 from veil.api.access.secret_files import as_permitted, reads_secrets
+from veil.api.guests import WithGuests
 from veil.api.kinds import BARE_POD, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import LAST_APPLIED
@@ -48,7 +49,8 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
         of, revision = (one and as_permitted(caller, one) for one in (of, revisions.of_instance(store, obj)))
-        shown = pod(obj, of, revision)
+        guest = WithGuests(store, caller.sees_guests).guest(obj["metadata"]["namespace"], obj["metadata"]["name"])
+        shown = pod(obj, of, revision, guest and guest["pod"])
         if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
             shown = bare_pods.running(of, shown)
         elif of is None and is_of_once(obj):  # a resumed watch reports the deletion; the containers' kinds went with the template

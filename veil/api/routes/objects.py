@@ -10,8 +10,8 @@ from veil.access.rules import ApiAction
 from veil.api import watches
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
 from veil.api.access.read_only_accounts import Guest
-from veil.api.kinds import BARE_POD, POD, Kind
-from veil.api.kubernetes.evictions import COMMAND_HEADER
+from veil.api.kinds import BARE_POD, POD, Column, Kind
+from veil.api.kubernetes.evictions import COMMAND_HEADER, DRAIN
 from veil.api.kubernetes.held_pods import HeldPods
 from veil.api.kubernetes.tables import table
 from veil.api.kubernetes.views import identity_of, served
@@ -45,13 +45,18 @@ class ObjectRoutes:
         self._sources = backend.sources
         self._verbs = backend.verbs
         self._subresources = Subresources(backend)
+        self._columns: tuple[Column, ...] = ()
+        """The columns of one request's tables, which stay the same throughout a watch."""
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Adds one route for all kinds. It takes what no earlier route has taken."""
         router.add_route("*", "/{root:apis?}/{rest:.+}", self._answer, name=OBJECTS_ROUTE)
 
     async def _answer(self, request: web.Request) -> web.StreamResponse:
-        return await ObjectRoutes(self._backend.of(request))._resource(request)
+        backend = self._backend.of(request)
+        if request.headers.get(COMMAND_HEADER) == DRAIN:  # it gets the guests from PodEvictions, in a form that it evicts
+            backend = replace(backend, caller=replace(backend.caller, sees_guests=False))
+        return await ObjectRoutes(backend)._resource(request)
 
     async def _resource(self, request: web.Request) -> web.StreamResponse:
         target = request[TARGET] = self._meant(request, parse_target(request.url.raw_path))
@@ -89,12 +94,13 @@ class ObjectRoutes:
         return self._verbs.bare_pod(target) or target
 
     async def _get(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
-        query = request.query
+        query, objects = request.query, self._verbs.objects_for(self._caller)
+        self._columns = objects.columns(target.kind, target.namespace or None)
         if is_true(query.get("watch", "")):
             show = self._shower(request, target.kind)
             match, concerned = self._verbs.matcher(self._caller, target, query), self._verbs.concerned(target, query)
-            store, identity, held = self._sources.store, partial(identity_of, target.kind), self._held_pods(request, target)
-            watch = watches.Watch(store, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
+            identity, held = partial(identity_of, target.kind), self._held_pods(request, target)
+            watch = watches.Watch(objects, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
             return await watches.respond(request, watch, self._backend.closing, self._backend.reset.next)
         if target.name:
             obj = self._verbs.read(self._caller, target)
@@ -177,6 +183,7 @@ class ObjectRoutes:
 
     def _table(self, request: web.Request, kind: Kind, items: list[Obj], metadata: Obj) -> Obj:
         include = request.query.get("includeObject") or "Metadata"
+        kind = replace(kind, columns=self._columns or kind.columns)
         return table(kind, items, metadata, now_s=self._sources.clock.now_s(), include=include)
 
 

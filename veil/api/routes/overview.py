@@ -31,6 +31,12 @@ class OverviewRoutes:
         if self._sources.datasets is not None and not self._caller.controllers:
             router.add_get(f"{NODES.prefix}/datasets", self._list_datasets)
             router.add_post(f"{NODES.prefix}/datasets/{{name}}/approval", self._approve_program)
+        if self._sources.usage is not None and not self._caller.controllers:
+            router.add_get(f"{NODES.prefix}/usage", self._usage)
+
+    async def _usage(self, request: web.Request) -> web.Response:
+        assert self._sources.usage is not None
+        return reply(await self._sources.usage.report(request.query.get("since", "30d"), request.query.get("until", "0s")))
 
     async def _report(self, request: web.Request) -> web.Response:
         assert self._sources.overview is not None

@@ -5,6 +5,7 @@ from functools import partial
 
 from aiohttp import web
 
+from veil.access.rules import ApiAction
 from veil.api.access import rights
 from veil.api.access.actions import action_on
 from veil.api.access.guard import PERMIT
@@ -24,6 +25,9 @@ from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.types import Obj
+
+AS_SITE = ApiAction(verb="list", group=GROUP, resource="datasets")
+"""A user needs this, besides the right to a log, to read what a program prints of the organisation's datasets."""
 
 
 class Subresources:
@@ -60,8 +64,11 @@ class Subresources:
         rights.check_asks(self._caller, target.subresource)
         if target.kind == POD and _is_unplaced(self._verbs.read(self._caller, target)):
             raise Rejected(400, "BadRequest", f'pod "{target.name}" is waiting to start: `veil why` says what it waits for')
-        instance = self._instance(target)
-        pieces = logs.open_logs(self._sources.logs, instance, request.query, self._sources.clock)
+        instance = self._verbs.guest_of(self._caller, target) or self._instance(target)
+        for_site = self._caller.sees_guests and self._caller.may(AS_SITE)
+        if for_site and PERMIT in request:
+            request[PERMIT].conditions.append(partial(self._caller.may, AS_SITE))
+        pieces = logs.open_logs(self._sources.logs, instance, request.query, self._sources.clock, for_site=for_site)
         return await logs.respond(request, pieces, self._backend.closing, lambda: self._caller.visible(instance))
 
     def _instance(self, target: RequestTarget) -> Obj:
@@ -80,6 +87,8 @@ class Subresources:
 
     async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         rights.check_asks(self._caller, target.subresource)
+        if guest := self._verbs.guest_of(self._caller, target):
+            self._verbs.objects_for(self._caller).refuse_guest("Instance", target.namespace, guest["metadata"]["name"])
         instance, user = self._instance(target), self._caller.person
         if target.subresource == "restart":
             if request.method != "POST":

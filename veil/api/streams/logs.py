@@ -26,7 +26,9 @@ TAIL_MAX_LINES = 1_000_000
 log = logging.getLogger(__name__)
 
 
-def open_logs(source: LogSource, instance: Obj, query: Mapping[str, str], clock: Clock) -> AsyncIterator[bytes]:
+def open_logs(
+    source: LogSource, instance: Obj, query: Mapping[str, str], clock: Clock, *, for_site: bool
+) -> AsyncIterator[bytes]:
     """Returns the pieces that a request's query asks for. Raises InvalidInput."""
     options = LogOptions(
         container=query.get("container", ""),
@@ -35,6 +37,7 @@ def open_logs(source: LogSource, instance: Obj, query: Mapping[str, str], clock:
         since_s=_since(query, clock),
         timestamps=is_true(query.get("timestamps", "")),
         previous=is_true(query.get("previous", "")),
+        for_site=for_site,
     )
     return source.logs(instance, options)
 

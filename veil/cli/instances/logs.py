@@ -2,8 +2,7 @@
 
 import sys
 import threading
-from dataclasses import asdict
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -14,7 +13,6 @@ from veil.cli.instance_names import instance_called
 from veil.cli.output import print_error
 from veil.errors import VeilError
 from veil.manifest.values.conditions import conditions_of
-from veil.types import LogOptions
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -75,10 +73,16 @@ def logs(
     since_s = max(1, round(parse_duration(since))) if since else None
     with connection.client() as client:
         names = _instances(client, target, where) if target else _selected(client, selector, where)
-    options = LogOptions(
-        container=container, follow=follow, tail_lines=tail, since_s=since_s, timestamps=timestamps, previous=previous
+    printer = _Printer(
+        connection,
+        where,
+        container=container,
+        follow=follow,
+        tail_lines=tail,
+        since_s=since_s,
+        timestamps=timestamps,
+        previous=previous,
     )
-    printer = _Printer(connection, where, options)
     prefixed = prefix if prefix is not None else "/" in (target or "/") and len(names) > 1
     if len(names) == 1:
         printer.print(names[0], names[0] if prefixed else "")
@@ -141,7 +145,7 @@ def _selected(client: "BlockingClient", selector: str, where: str) -> list[str]:
 class _Printer:
     """Prints logs, whole lines at a time, so that those of several instances do not mix."""
 
-    def __init__(self, connection: NodeConnection, where: str, options: LogOptions) -> None:
+    def __init__(self, connection: NodeConnection, where: str, **options: Any) -> None:
         self._connection = connection
         self._where = where
         self._options = options
@@ -161,7 +165,7 @@ class _Printer:
         start = click.style(f"[{label}] ", fg="cyan").encode() if label and sys.stdout.isatty() else f"[{label}] ".encode()
         rest = b""
         with self._connection.client() as client:
-            for piece in client.logs(INSTANCES, name, self._where, **asdict(self._options)):
+            for piece in client.logs(INSTANCES, name, self._where, **self._options):
                 if not label:
                     self._write(piece)
                     continue

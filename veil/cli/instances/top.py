@@ -1,7 +1,4 @@
-"""Implements `veil top`: what one's own instances use, the largest first.
-
-No user sees what others' use, or what a node has left.
-"""
+"""Implements `veil top`: what an organisation's instances and its guests use, the largest first."""
 
 import sys
 import time
@@ -36,6 +33,7 @@ def top(
 ) -> None:
     """Show the CPU, memory and disk that instances use. On a terminal the table refreshes until Ctrl-C.
 
+    With -A it also shows the guests on your organisation's machines, each with its borrower.
     A member that is a Kubernetes cluster needs a metrics server (metrics.k8s.io), and shows no disk.
     """
     where = "" if all_namespaces else connection.namespace(namespace)
@@ -67,6 +65,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
     from veil.client.kinds import PODS, Resource
     from veil.errors import NotFound
     from veil.kube_rules.quantity import parse_bytes, parse_cpu
+    from veil.types import LABEL_BORROWER
 
     metrics = Resource(kind="PodMetrics", plural=PODS.plural, group="metrics.k8s.io", version="v1beta1")
     try:
@@ -80,6 +79,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
             "cpuMilli": sum(parse_cpu(container["usage"]["cpu"]) for container in one["containers"]),
             "memoryBytes": sum(parse_bytes(container["usage"]["memory"]) for container in one["containers"]),
             "diskBytes": parse_bytes(one["usage"]["storage"]) if "usage" in one else None,
+            **({"borrower": borrower} if (borrower := one["metadata"].get("labels", {}).get(LABEL_BORROWER)) else {}),
         }
         for one in listed
     ]
@@ -111,7 +111,8 @@ def _warn_of(missing: list[str]) -> None:
 def _table(found: list[dict[str, Any]], namespaces: bool) -> list[str]:
     if not found:
         return ["nothing runs here, or its nodes do not answer"]
-    header = ["NAMESPACE"] * namespaces + ["NAME", "CPU", "MEMORY", "DISK"]
+    has_guests = any("borrower" in one for one in found)
+    header = ["NAMESPACE"] * namespaces + ["NAME", "CPU", "MEMORY", "DISK"] + ["BORROWER"] * has_guests
     rows = [
         [one["namespace"]] * namespaces
         + [
@@ -120,6 +121,7 @@ def _table(found: list[dict[str, Any]], namespaces: bool) -> list[str]:
             _mi(one["memoryBytes"]),
             _mi(one["diskBytes"]) if one["diskBytes"] is not None else "?",
         ]
+        + [one.get("borrower")] * has_guests
         for one in found
     ]
     return columns(header, rows)

@@ -5,6 +5,7 @@ import { Apply } from "./screens/apply.js";
 import { Datasets } from "./screens/datasets.js";
 import { Events } from "./screens/events.js";
 import { Keys } from "./screens/keys.js";
+import { Lending } from "./screens/lending.js";
 import { Logs } from "./screens/logs.js";
 import { Members } from "./screens/members.js";
 import { Namespaces } from "./screens/namespaces.js";
@@ -30,11 +31,12 @@ const SCREENS = {
   keys: ["Keys", Keys],
   policy: ["Policy and images", Policy],
   rounds: ["Rounds", Rounds],
+  lending: ["Lending", Lending],
 };
 
 /** What a user has to be allowed for a screen to be in the menu. */
 const IN_A_NAMESPACE = { workloads: "watch workloads", storage: "watch persistentvolumeclaims", sources: "watch gitsources", events: "watch events", namespaces: "watch namespaces" };
-const IN_THE_CLUSTER = { members: "watch nodes", datasets: "list datasets", keys: "watch keyepochs", policy: "watch clusterpolicies", rounds: "watch placements" };
+const IN_THE_CLUSTER = { members: "watch nodes", datasets: "list datasets", keys: "watch keyepochs", policy: "watch clusterpolicies", rounds: "watch placements", lending: "list instances" };
 const WITHIN = { apply: ["workloads", Apply], logs: ["workloads", Logs], shell: ["workloads", Shell] };
 
 const where = () => location.hash.slice(1).split("/").map(decodeURIComponent);

@@ -14,7 +14,7 @@ setInterval(forget, KEPT_MS);
 
 /** The guests of a node, who sign in by a wallet, cannot ask it. They read, and draft changes of the policy. */
 let isGuest = false;
-const NOT_FOR_GUESTS = new Set(["list datasets", "list rolebindings", "get placements/audit", "get gitsources/preview"]);
+const NOT_FOR_GUESTS = new Set(["list datasets", "list instances", "list usage", "list rolebindings", "get placements/audit", "get gitsources/preview"]);
 export const DRAFTING = "create clusterpolicies/draft";
 
 /** Begins anew for the user of a new session. */

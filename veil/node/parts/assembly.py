@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
+from veil.node.guest_list.capability import GuestListCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
 from veil.node.overview.capability import OverviewCapability
@@ -27,10 +28,13 @@ from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
 from veil.node.tasks.capability import TasksCapability
+from veil.node.usage.capability import UsageCapability
 from veil.types import Obj
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     RolesCapability,
+    GuestListCapability,
+    UsageCapability,
     GitOpsCapability,
     BackupCapability,
     AutoscalingCapability,

@@ -1,29 +1,34 @@
 """The node reads the logs of an Instance wherever it runs: from its own agent, or from the winner over the mesh.
 
 A reading over the mesh is a sequence of requests; the winner keeps its place between them and forgets it when nobody asked for
-READER_IDLE_S. Whether the asking node may read is looked up for every piece.
+READER_IDLE_S. Whether the asking node may read is looked up for every piece. The nodes of one organisation read all that
+runs on each other.
 """
 
 import asyncio
 import logging
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from veil.access.access import Access
 from veil.agent.ports import SessionSource
 from veil.api.streams.logs import ENDED
-from veil.errors import NotFound, VeilError
+from veil.errors import Forbidden, NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.node.instances.location import placed  # noqa: TID251 - a question gives that node nothing, and viewers ask too
 from veil.node.peers.shares import MemberSlots
 from veil.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
+from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
+from veil.wire.presence import knows
 
 log = logging.getLogger(__name__)
 
 OPEN = "logs-open/1"
+OPEN_FOR_SITE = "site-logs/1"
+"""Is like OPEN, for a node of the same organisation, and the rules of datasets do not apply."""
 NEXT = "logs-next/1"
 READER_IDLE_S = 30.0
 READERS_MAX = 64
@@ -39,6 +44,7 @@ DEADLINE_S = 10.0
 class _Reader:
     peer: PeerId
     namespace: NamespaceId
+    for_site: bool
     queue: asyncio.Queue[bytes | None]
     task: asyncio.Task[None]
     idle: asyncio.TimerHandle
@@ -56,6 +62,7 @@ class MeshLogs:
         self._readers: dict[bytes, _Reader] = {}
         self._shares = MemberSlots(READERS_MAX, self._forget)
         mesh.serve(OPEN, self._serve_open)
+        mesh.serve(OPEN_FOR_SITE, self._serve_site)
         mesh.serve(NEXT, self._serve_next)
 
     async def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
@@ -64,13 +71,22 @@ class MeshLogs:
         if peer == self._identity.peer_id:
             pieces = self._sessions.logs(key, options)
         else:
-            self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
-            pieces = self._remote(peer, log_open(self._random.bytes(16), key, options))
+            if not self._is_sibling(peer):
+                self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
+            protocol = OPEN_FOR_SITE if options.for_site and self._serves_this_site(peer) else OPEN
+            pieces = self._remote(peer, protocol, log_open(self._random.bytes(16), key, options))
         async for piece in pieces:
             yield piece
 
-    async def _remote(self, peer: PeerId, question: LogOpen) -> AsyncIterator[bytes]:
-        answer = await self._mesh.request(peer, OPEN, encode(question), deadline_s=DEADLINE_S)
+    def _is_sibling(self, peer: PeerId) -> bool:
+        return self._access.are_siblings(self._identity.peer_id, peer)
+
+    def _serves_this_site(self, peer: PeerId) -> bool:
+        members = self._mesh.members() if self._is_sibling(peer) else ()
+        return any(member.peer == peer and knows(compatibility.GUEST_RECORDS, member.metadata) for member in members)
+
+    async def _remote(self, peer: PeerId, protocol: str, question: LogOpen) -> AsyncIterator[bytes]:
+        answer = await self._mesh.request(peer, protocol, encode(question), deadline_s=DEADLINE_S)
         while True:
             chunk = decode(answer, LogChunk)
             if chunk.data:
@@ -79,15 +95,24 @@ class MeshLogs:
                 return
             answer = await self._mesh.request(peer, NEXT, encode(LogNext(reader=question.reader)), deadline_s=DEADLINE_S)
 
-    async def _serve_open(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _serve_site(self, peer: PeerId, payload: bytes) -> bytes:
+        if not self._is_sibling(peer):
+            raise Forbidden("only the nodes of this node's organisation read logs as its site")
+        return await self._serve_open(peer, payload, for_site=True)
+
+    async def _serve_open(self, peer: PeerId, payload: bytes, *, for_site: bool = False) -> bytes:
         question = decode(payload, LogOpen)
         wanted = ObjectId(question.object_id)
-        self._access.check(OPEN, peer, namespace_of(wanted))
+        if not self._is_sibling(peer):
+            self._access.check(OPEN, peer, namespace_of(wanted))
         self._shares.take(question.reader, peer)
-        pieces = self._sessions.logs(ReplicaKey(wanted, Generation(question.generation), question.replica), question.options)
+        options = replace(question.options, for_site=for_site)
+        pieces = self._sessions.logs(ReplicaKey(wanted, Generation(question.generation), question.replica), options)
         queue: asyncio.Queue[bytes | None] = asyncio.Queue(maxsize=4)
         task = asyncio.create_task(_pump(pieces, queue))
-        self._readers[question.reader] = _Reader(peer, namespace_of(wanted), queue, task, self._idle_timer(question.reader))
+        self._readers[question.reader] = _Reader(
+            peer, namespace_of(wanted), for_site, queue, task, self._idle_timer(question.reader)
+        )
         return await self._next(question.reader, peer)
 
     async def _serve_next(self, peer: PeerId, payload: bytes) -> bytes:
@@ -100,7 +125,7 @@ class MeshLogs:
         reader.idle.cancel()
         reader.idle = self._idle_timer(name)
         chunk = await self._chunk(name, reader)
-        if self._access.told(NEXT, peer, reader.namespace):
+        if self._is_sibling(peer) or (not reader.for_site and self._access.told(NEXT, peer, reader.namespace)):
             return encode(chunk)
         self._forget(name)
         return encode(LogChunk(data=ENDED, end=True))

@@ -97,6 +97,8 @@ class MeshUse:
 
     def _readable(self, request: str, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
+        if self._access.are_siblings(self._identity.peer_id, peer):
+            return frozenset(asked)
         return frozenset(one for one in asked if self._access.told(request, peer, namespace_of(one)))
 
     async def _look(self, objects: Collection[ObjectId]) -> list[InstanceUse]:

@@ -7,6 +7,7 @@ from functools import partial
 from veil.access.authorizer import Authorizer, RolesInEffect
 from veil.access.role_book import RoleBook
 from veil.access.roles import BINDING_KINDS, ROLE_KINDS
+from veil.api.guests import GUEST
 from veil.api.sources import ApiSources
 from veil.errors import Unavailable
 from veil.mesh.ports import Handler
@@ -26,7 +27,13 @@ class RolesCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         base, state = node.base, node.state
         self._node = node
-        self._organisation = OwnOrganisation(state.projection, state.view.access, base.identity.peer_id, base.chain.operator)
+        self._organisation = OwnOrganisation(
+            state.projection,
+            state.view.access,
+            base.identity.peer_id,
+            base.chain.operator,
+            lambda namespace: bool(state.store.list(GUEST, namespace)),
+        )
         self._opened: tuple[Address, RoleSharing] | None = None
         self._shown: RoleBook | None = None
         state.projection.subscribe(self._registry_changed)

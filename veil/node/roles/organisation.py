@@ -1,5 +1,7 @@
 """Reads from the registry which nodes share this node's roles, and what their organisation may do in a namespace."""
 
+from collections.abc import Callable
+
 from veil.access.access import Access
 from veil.access.rules import ApiAction
 from veil.access.table import SUBRESOURCES, Content, reads
@@ -16,16 +18,24 @@ _ANCHORED = {(kind.resource.group, kind.resource.plural) for kind in SERVED if k
 
 
 class OwnOrganisation:
-    """Answers for the node ``peer``, which writes as ``operator``."""
+    """Answers for the node ``peer``, which writes as ``operator``. ``hosts`` is true for a namespace with guests here."""
 
-    def __init__(self, projection: Projection, access: Access, peer: PeerId, operator: Address) -> None:
+    def __init__(
+        self,
+        projection: Projection,
+        access: Access,
+        peer: PeerId,
+        operator: Address,
+        hosts: Callable[[str], bool] = lambda namespace: False,
+    ) -> None:
+        self._hosts = hosts
         self._projection = projection
         self._access = access
         self._peer = peer
         self._operator = operator
 
     def id(self) -> Address:
-        return self._id_of(self._operator)
+        return self._access.common_account(self._operator)
 
     def name(self) -> str:
         node = self._projection.node(self._peer)
@@ -34,11 +44,9 @@ class OwnOrganisation:
     def other_nodes(self) -> set[PeerId]:
         """Returns its other members."""
         own, members = self.id(), self._projection.members().values()
-        return {one.peer for one in members if one.confirmed_operator and self._id_of(one.operator) == own} - {self._peer}
-
-    def _id_of(self, account: Address) -> Address:
-        """Only a founded cluster gives an organisation's accounts common rights. Elsewhere it includes a node's buyer."""
-        return account if self._projection.council() is None else self._projection.organisation_of(account)
+        return {one.peer for one in members if one.confirmed_operator and self._access.common_account(one.operator) == own} - {
+            self._peer
+        }
 
     def life_of(self, namespace: str) -> bytes | None:
         """Returns what tells the namespace apart from others that had its name; None if there is none."""
@@ -51,7 +59,7 @@ class OwnOrganisation:
         those that it may."""
         is_write = action.verb in _WRITES and (action.group, action.resource) in _ANCHORED
         content = SUBRESOURCES.get(action.subresource)
-        if not action.namespace:
+        if not action.namespace or (content is Content.LOGS and self._hosts(action.namespace)):
             return ""
         if content is Content.LOGS or content is Content.COMMANDS:
             return self._unread(action.namespace, content)

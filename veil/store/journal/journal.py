@@ -23,6 +23,8 @@ from veil.store.journal.shares import StoredShares
 from veil.store.journal.signed import SignedLeaves
 from veil.store.journal.single_runs import SingleRunProofs
 from veil.store.journal.tasks import HostedTasks, TaskObjects
+from veil.store.journal.usage import UsageMeters
+from veil.store.journal.usage_peaks import UsagePeaks
 
 
 class Journal:
@@ -44,6 +46,8 @@ class Journal:
         self.pending = PendingTransactions(self._database)
         self.task_objects = TaskObjects(self._database)
         self.hosted_tasks = HostedTasks(self._database)
+        self.usage = UsageMeters(self._database)
+        self.usage_peaks = UsagePeaks(self._database)
         self.id = self._identify()
         """16 random bytes, made with the file: a journal that was lost and begun anew has another."""
 

@@ -69,5 +69,14 @@ MIGRATIONS = (
         namespace TEXT, task TEXT, replica INTEGER, object BLOB NOT NULL, PRIMARY KEY (namespace, task, replica));
     CREATE TABLE hosted_tasks (instance TEXT PRIMARY KEY, record BLOB NOT NULL);
     """,
-    "ALTER TABLE bindings ADD COLUMN endorsements BLOB NOT NULL DEFAULT x'';",
+    """
+    ALTER TABLE bindings ADD COLUMN endorsements BLOB NOT NULL DEFAULT x'';
+    CREATE TABLE usage_meters (
+        id INTEGER PRIMARY KEY, side TEXT NOT NULL, machine BLOB NOT NULL, namespace BLOB NOT NULL, partner TEXT NOT NULL,
+        partner_name TEXT NOT NULL, first_ms INTEGER NOT NULL, last_ms INTEGER NOT NULL,
+        UNIQUE (side, machine, namespace, partner));
+    CREATE TABLE usage_readings (meter INTEGER, at_ms INTEGER, total BLOB NOT NULL, PRIMARY KEY (meter, at_ms)) WITHOUT ROWID;
+    CREATE TABLE usage_machines (machine BLOB PRIMARY KEY, counted_ms INTEGER NOT NULL) WITHOUT ROWID;
+    CREATE TABLE usage_peaks (namespace BLOB, hour INTEGER, peak BLOB NOT NULL, PRIMARY KEY (namespace, hour)) WITHOUT ROWID;
+    """,
 )

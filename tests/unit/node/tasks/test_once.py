@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.unit.node.tasks.pool_world import USER, PoolWorld, SlotHost, eventually, target
+from veil.api.guests import WithGuests
 from veil.api.kinds import BARE_POD, POD
 from veil.api.kubernetes.held_pods import HeldPods
 from veil.api.targets import Options
@@ -35,7 +36,15 @@ async def deleted_event(world: PoolWorld, **query: str) -> Obj:
     verbs, pods = world.verbs, target(POD)
     held = HeldPods(world.store, verbs.single_pod_matcher(USER, pods, {}), partial(verbs.listed, USER, BARE_POD, query={}))
     show = partial(verbs.listed, USER, POD, query={})
-    watch = Watch(world.store, POD, verbs.matcher(USER, pods, {}), show, query, concerned=verbs.concerned(pods, {}), held=held)
+    watch = Watch(
+        WithGuests(world.store, sees_guests=True),
+        POD,
+        verbs.matcher(USER, pods, {}),
+        show,
+        query,
+        concerned=verbs.concerned(pods, {}),
+        held=held,
+    )
     async for lines in watch.lines(asyncio.Event(), asyncio.Event()):
         if (event := json.loads(lines.splitlines()[-1]))["type"] == "DELETED":
             return dict(event["object"])

@@ -1,0 +1,129 @@
+"""Keeps the guests of this machine, and of its organisation's other machines, in the store."""
+
+import asyncio
+import logging
+import math
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from veil.api.guests import GUEST
+from veil.errors import Forbidden, VeilError
+from veil.identity import peer_id_text
+from veil.manifest.kubernetes.task_pools import is_pool
+from veil.mesh.ports import Handler
+from veil.node.guest_list.hosted import HostedGuests
+from veil.node.instances.containers import container_status
+from veil.node.instances.reports import instance_conditions, plain_status
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.placement.reasons import NODE_LOST
+from veil.rollout.instance import new_instance
+from veil.rollout.names import instance_name
+from veil.types import LABEL_BORROWER, Obj, PeerId
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.objects import object_id
+from veil.wire.peers.lending import GUESTS, GuestList, GuestsQuestion, HostedGuest
+from veil.wire.placement.rounds import InstanceStatus
+
+log = logging.getLogger(__name__)
+
+SHOW_S = 1.0
+ASK_S = 3.0
+ASKED_AT_ONCE = 16
+"""How many other machines a node asks every ASK_S. In a larger organisation they take turns."""
+
+_UNHEARD = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its node does not answer; it may still run there")
+
+
+class GuestListCapability(Capability):
+    def __init__(self, node: CoreParts) -> None:
+        self._state, self._clock, self._peer = node.state, node.base.clock, node.base.identity.peer_id
+        self._hosted = HostedGuests(node)
+        node.state.store.unwritten_kinds.add(GUEST)  # the name of a confidential image has to go with its replica
+        self._heard: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
+        """The digest of each other machine's last answer, and its guests."""
+        self._asked_s: dict[PeerId, float] = {}
+        self._shown: dict[tuple[str, str], tuple[PeerId, HostedGuest, str, Obj]] = {}
+        """What each stored guest was made from."""
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("list of guests", self._show, SHOW_S, needs_chain=True),
+            Periodic("guests of other machines", self._ask_siblings, ASK_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {GUESTS: self._serve}
+
+    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+        if not self._state.view.access.are_siblings(self._peer, sender):
+            raise Forbidden("a node lists its guests only for its own organisation")
+        answer = encode(GuestList(guests=self._hosted.all()))
+        return b"" if sha256(answer) == decode(payload, GuestsQuestion).known else answer
+
+    async def _ask_siblings(self) -> None:
+        siblings = self._state.view.access.siblings(self._peer)
+        self._heard = {peer: self._heard[peer] for peer in siblings if peer in self._heard}
+        siblings.sort(key=lambda peer: self._asked_s.get(peer, -math.inf))
+        await asyncio.gather(*map(self._ask, siblings[:ASKED_AT_ONCE]))
+
+    async def _ask(self, peer: PeerId) -> None:
+        known, guests = self._heard.get(peer, (b"", ()))
+        self._asked_s[peer] = self._clock.monotonic_s()
+        try:
+            if answer := await self._state.mesh.request(peer, GUESTS, encode(GuestsQuestion(known=known))):
+                self._heard[peer] = sha256(answer), decode(answer, GuestList).guests
+        except VeilError as error:
+            log.debug("%s does not list its guests: %s", peer_id_text(peer)[-8:], error.message)
+            self._heard[peer] = b"", tuple(map(_unheard, guests))
+
+    async def _show(self) -> None:
+        store, organisations, wanted = self._state.store, self._state.guests, {}
+        placed = [(peer, guest) for peer, (_, guests) in self._heard.items() for guest in guests]
+        placed += [(self._peer, guest) for guest in self._hosted.all()]
+        placed.sort(key=lambda entry: (entry[1].status != _UNHEARD, entry[1].status.phase == "Running"))  # of two, the last shows
+        borrowers = {
+            namespace: organisations.name_of(organisations.organisation(object_id(namespace, "")))
+            for namespace in {guest.namespace for _, guest in placed}
+        }
+        for peer, guest in placed:
+            name = instance_name(guest.workload, guest.generation, guest.replica)
+            wanted[guest.namespace, name] = peer, guest, borrowers[guest.namespace], self._published(guest)
+        with store.batch(hurried=False):
+            for key in self._shown.keys() - wanted.keys():
+                store.delete(GUEST, *key)
+            for key, facts in wanted.items():
+                if self._shown.get(key) != facts:
+                    store.put(self._as_object(*facts, before=(store.find(GUEST, *key) or {}).get("status", {})))
+        self._shown = wanted
+
+    def _published(self, guest: HostedGuest) -> Obj:
+        """Returns the workload's uid and labels. Those of a pool would hide a guest among pods, so only a true slot gets them."""
+        workload = self._state.store.find("Workload", guest.namespace, guest.workload)
+        if workload is None or is_pool(workload) != guest.is_slot:
+            return {}
+        return {"uid": workload["metadata"]["uid"], "labels": workload["metadata"].get("labels", {})}
+
+    def _as_object(self, peer: PeerId, guest: HostedGuest, borrower: str, published: Obj, *, before: Obj) -> Obj:
+        workload = {"metadata": published | {"namespace": guest.namespace, "name": guest.workload}}
+        instance = new_instance(workload, guest.generation, guest.replica)
+        instance["metadata"]["labels"][LABEL_BORROWER] = borrower
+        status = plain_status(guest.status, before) | {
+            "node": self._state.viewpoint.name_of(peer),
+            "peer": peer_id_text(peer),
+            "containers": list(map(container_status, guest.reports)),
+            "conditions": instance_conditions(guest.status, "Placed", before.get("conditions", []), self._clock.now_s()),
+        }
+        if not before and "startedAt" in status:
+            instance["metadata"]["creationTimestamp"] = status["startedAt"]
+        pod = {
+            field: [{"name": name, "image": image} for name, image in containers]
+            for field, containers in (("containers", guest.containers), ("initContainers", guest.init_containers))
+            if containers
+        }
+        return instance | {"kind": GUEST, "status": status, "pod": pod}
+
+
+def _unheard(guest: HostedGuest) -> HostedGuest:
+    return guest if guest.status.phase in ("Succeeded", "Failed") else replace(guest, status=_UNHEARD, reports=())
