@@ -9,7 +9,7 @@ import os
 import re
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import Any, NamedTuple, NewType, Protocol, TypedDict
 
 PeerId = NewType("PeerId", bytes)
@@ -138,7 +138,12 @@ class Figures:
         """Returns what is left of each resource beside ``other``, at least 0; the same figures for None."""
         if other is None:
             return self
-        return Figures(**{one.name: max(0, getattr(self, one.name) - getattr(other, one.name)) for one in fields(self)})
+        return Figures(
+            cpu_milli=max(0, self.cpu_milli - other.cpu_milli),
+            memory_bytes=max(0, self.memory_bytes - other.memory_bytes),
+            disk_bytes=max(0, self.disk_bytes - other.disk_bytes),
+            gpu_count=max(0, self.gpu_count - other.gpu_count),
+        )
 
     def at_most(self, other: "Figures") -> "Figures":
         """Returns the smaller figure of each resource."""
