@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 13, since: "0.9.0" }
+  - { name: journal.db, version: 14, since: "0.9.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
   # XFS, mounted at share/: guests' files. A folder in claims/ can be a link to share/claims/

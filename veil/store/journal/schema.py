@@ -69,8 +69,8 @@ MIGRATIONS = (
         namespace TEXT, task TEXT, replica INTEGER, object BLOB NOT NULL, PRIMARY KEY (namespace, task, replica));
     CREATE TABLE hosted_tasks (instance TEXT PRIMARY KEY, record BLOB NOT NULL);
     """,
+    "ALTER TABLE bindings ADD COLUMN endorsements BLOB NOT NULL DEFAULT x'';",
     """
-    ALTER TABLE bindings ADD COLUMN endorsements BLOB NOT NULL DEFAULT x'';
     CREATE TABLE usage_meters (
         id INTEGER PRIMARY KEY, side TEXT NOT NULL, machine BLOB NOT NULL, namespace BLOB NOT NULL, partner TEXT NOT NULL,
         partner_name TEXT NOT NULL, first_ms INTEGER NOT NULL, last_ms INTEGER NOT NULL,
