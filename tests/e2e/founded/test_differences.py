@@ -19,6 +19,7 @@ from tests.e2e.cluster.names import KIND
 from veil.chain.contract import Contract
 from veil.chain.endpoints.failover import Endpoints
 from veil.config import load_settings, settings_by_variable
+from veil.lending.stored import read_terms
 from veil.wire.policy import read_policy
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.timeout(300)]
@@ -32,8 +33,9 @@ REASONS = {
         registry.council registry.roles registry.timelock registry.timelockRoles registry.delaySeconds registry.codeOfThisRelease
         policy.notice_s""",
     "there are no organisations: any account may register, and all nodes write one namespace": """
-        registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname""",
-    "the nodes hide nothing from each other, so no limit on asking applies": "label.veil.dev/ask-freely veil/node/offers.py:1",
+        registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname
+        label.veil.dev/organisation""",
+    "the nodes hide nothing from each other, so they lend whatever is free, without limits": "lending.share veil/node/offers.py:1",
     "a person watches, so leases, pauses and an autoscaler's looks are short": """
         VEIL_PRESET veil/config.py:1 veil/dev/settings.py:1 veil/placement/settings.py:1 veil/node/parts/cluster_state.py:1
         veil/node/scaling/autoscalers.py:1""",
@@ -89,6 +91,7 @@ def facts(cluster: Cluster) -> Iterator[tuple[str, Any]]:
         "node": own["spec"] | {"organisationName": own["status"].get("organisationName")},
         "renewal": {"reason": [entry["reason"] for entry in own["status"]["conditions"] if entry["type"] == "KeysRenewed"]},
         "namespace": namespace["spec"] | {"name": namespace["metadata"]["name"], "labels": namespace["metadata"].get("labels")},
+        "lending": msgspec.structs.asdict(read_terms(directory)),
         "chain": {"kind": cluster.chain["kind"]},
     }
     for part, fields in parts.items():
