@@ -31,6 +31,10 @@ test-containerd: setup $(CONTAINERD_PROGRAMS) ## the runtime's whole suite with 
 test-docker: setup .setup/dockerd ## the docker runtime against a dockerd of its own, or VEIL_DOCKER_SOCKET (fetches Debian's docker.io, 36 MB; root)
 	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(PYTEST) tests/integration/runtime -k docker
 
+test-sizes: setup ## the JVM, Node, Go, Python and PostgreSQL size themselves in a guest's container (installs Debian's; root)
+	@SUDO="$(SUDO)" packaging/install-debian tests/integration/runtime/guests/tools.txt
+	@VEIL_TEST_SIZES=yes $(PYTEST) tests/integration/runtime/guests/test_sizes.py
+
 test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVisor in runc's place (fetches Debian's runsc, 6 MB; root)
 	@VEIL_TEST_GVISOR=1 $(PYTEST) tests/integration/runtime -k gvisor
 

@@ -2,7 +2,7 @@
 
 `make test-machine` installs the wheel on Debian 12 (or ``DEBIAN=13``) by the manual's commands, boots that disk in QEMU, and
 joins it to a cluster whose committee runs on the host. Both live in a network namespace without a way out. The tests cover
-limits, AppArmor, backups, sites, Git, NFS, an update, full and late disks, Docker with ufw, a power cut and a shutdown.
+limits, a share, AppArmor, backups, sites, Git, NFS, an update, full and late disks, Docker with ufw, a power cut and a shutdown.
 
 QEMU uses KVM if a kernel boots with it, and otherwise emulates (:mod:`tests.machine.pads`).
 """

@@ -93,6 +93,7 @@ class Member:
         lend_port(port := urlsplit(record.rpc_url).port)
         guest.write("node.env", f"VEIL_CHAIN_RPC=http://{HOST}:{port}\nVEIL_CONTRACT_ADDRESS={record.contract}\n{SETTINGS}")
         made = typed("run-a-node", "1. Make its directory").replace("~/node", "/var/lib/veil")
+        made = made.replace("veil node init", "veil node init --lend whatever-is-free")  # test_share.py lends a share
         printed = guest.run(f"NAME=guest ADDRESS={GUEST}\n{made}")
         peer, account = (re.search(pattern, printed)[0] for pattern in (r"12D3KooW\w+", r"0x\w{40}"))
         asyncio.run(DevChain(self.layout.chain).fund(account))

@@ -9,7 +9,7 @@ PROFILE = "veil-container (enforce)"
 def test_a_container_and_a_shell_in_it_have_veils_profile(member: Member) -> None:
     assert member.guest.run(f"cat /proc/{pid_of(member.guest, 'diary')}/attr/current") == PROFILE
     assert member.stranger.shell("diary", "cat /proc/self/attr/current") == PROFILE
-    assert "Permission denied" in member.stranger.shell("diary", "ls /sys/kernel/security/ 2>&1; true")
+    assert "Permission denied" in member.stranger.shell("diary", "cat /proc/kcore 2>&1; true")
 
 
 def test_a_container_sees_its_own_memory(member: Member) -> None:

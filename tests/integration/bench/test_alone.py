@@ -5,7 +5,7 @@ import pytest
 from tests.integration.bench.short_runs import ALONE, run
 from veil.runtime.daemon import available
 
-WITH_CONTAINERS = ("bench.crowd", "bench.runtime")
+WITH_CONTAINERS = ("bench.crowd", "bench.runtime", "bench.runtime.guest_start")
 
 
 @pytest.mark.timeout(300)

@@ -18,7 +18,7 @@ import psutil
 from veil.chain.endpoints import finality
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.chain.events.first_block import check_first_block
-from veil.cli.diagnosis import cluster_checks, route_checks
+from veil.cli.diagnosis import cluster_checks, route_checks, view_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import ENV_FILE, NodeSettings, env_lines, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
@@ -57,6 +57,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     yield from _journal(settings)
     yield from asyncio.run(_chain(settings, now_s))
     yield from runtime_findings(settings)
+    yield from view_checks.findings(settings)
     yield from route_checks.findings(settings)
     yield _evaluator()
     yield render_finding(RenderPrograms())

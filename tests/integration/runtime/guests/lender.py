@@ -1,5 +1,6 @@
 """A driver with a share, as a node makes it."""
 
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -9,10 +10,16 @@ from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine.cgroups import CgroupLimits
-from veil.runtime.ports import ContainerSpec
+from veil.runtime.ports import ContainerSpec, Mount
 
 WHOLE = CgroupLimits(memory_bytes=1 << 30, pids=4000)
 SHARE = CgroupLimits(memory_bytes=768 << 20, pids=2000, cpu_milli=1000)
+
+
+def machines_programs() -> list[Mount]:
+    """Returns mounts with which a container runs what is installed here."""
+    places = sorted(map(Path, {"/usr", "/lib", "/lib64", "/etc/alternatives", sys.base_prefix, *Path("/etc").glob("java-*")}))
+    return [Mount(source=place.resolve(), destination=str(place), read_only=True) for place in places if place.exists()]
 
 
 class Lender:

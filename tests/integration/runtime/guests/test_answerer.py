@@ -1,6 +1,7 @@
 """Containers get their own figures from sysinfo(2), whatever happens to the processes that answer."""
 
 import signal
+import sys
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -8,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.integration.runtime.guests.lender import Lender
+from tests.integration.runtime.guests.lender import Lender, machines_programs
 from tests.integration.runtime.waiting import eventually
 from veil.runtime.containerd.isolation import answerer
 from veil.runtime.containerd.isolation.answerer import ANSWERER, CPU_BURST_S, CPU_PART, KEEPER
@@ -101,3 +102,38 @@ async def test_nothing_stays_of_an_exec_or_after_the_last_container(lender: Lend
     assert cgroup_members(lender.private.cgroup_parent) == []
     assert [point for point, _ in mounts() if point.is_relative_to(lender.private.directory)] == []
     await lender.connect(user_namespaces=False)
+
+
+WRONG_CALLS = """
+import ctypes, errno, os
+libc = ctypes.CDLL(None, use_errno=True)
+def error(result):
+    return errno.errorcode[ctypes.get_errno()] if result < 0 else "none"
+seccomp = {"x86_64": 317, "aarch64": 277}[os.uname().machine]
+print(error(libc.sysinfo(None)), error(libc.sysinfo(ctypes.c_void_p(-8))), error(libc.sched_getaffinity(0, 0, None)))
+print(error(libc.syscall(seccomp, 1, 0, None)), error(libc.syscall(seccomp, 1, 8, None)))
+"""
+
+
+async def test_wrong_calls_get_errors_and_a_container_gets_no_listener_of_its_own(lender: Lender) -> None:
+    await lender.start("guest", mounts=machines_programs())
+    printed = await lender.runtime.exec("guest", [str(Path(sys.executable).resolve()), "-c", WRONG_CALLS])
+    assert printed.output == b"EFAULT EFAULT EINVAL\nEFAULT EPERM\n"
+
+
+async def test_a_container_of_the_last_release_goes_on_and_restarts_in_place(lender: Lender) -> None:
+    """0.8.0 had no groups and no answerer, and its files in another directory."""
+    await lender.runtime.close()
+    await lender.connect(None, groups=False, user_namespaces=False)
+    views = lender.runtime._views
+    views._containers, views._is_answered, views._prepare = views._homes[1], False, lambda: None
+    pid = await lender.start("old", guest=False, memory_bytes=MEMORY_BYTES, cpu_milli=500)
+    await lender.runtime.close()
+    await lender.connect(user_namespaces=False)
+    lender.runtime._views.renew()
+    total_kb, free_kb = map(int, (await lender.shell("old", "head -n 2 /proc/meminfo")).split()[1::3])
+    assert free_kb < total_kb == MEMORY_BYTES >> 10
+    assert (await lender.runtime.state("old")).pid == pid
+    await lender.runtime.stop("old", grace_s=0)
+    await lender.runtime.start("old")
+    assert await lender.runtime.missing_limits() == {}

@@ -10,6 +10,7 @@ from veil.agent.plan.addresses import LABEL
 from veil.agent.plan.network_spec import NAMESPACE
 from veil.agent.plan.references import in_place
 from veil.outbound.routes import LOOPBACK, address_of, own_address
+from veil.types import Figures
 from veil.wire.needs import ContainerResources
 
 ASKS = [
@@ -131,3 +132,9 @@ def test_one_that_asked_for_nothing_is_told_what_the_machine_has() -> None:
     reference = resource_fields.reference({"resource": "limits.memory", "divisor": "1Gi"})
     (told,) = resource_fields.asked([reference], "main", {}).values()
     assert int(told) > 0
+
+
+def test_a_guest_without_limits_is_told_the_share() -> None:
+    share = Figures(cpu_milli=7300, memory_bytes=123, disk_bytes=456, gpu_count=0)
+    references = [resource_fields.reference({"resource": f"limits.{name}"}) for name in ("cpu", "memory", "ephemeral-storage")]
+    assert list(resource_fields.asked(references, "main", {}, share).values()) == ["8", "123", "456"]

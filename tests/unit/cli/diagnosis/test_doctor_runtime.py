@@ -1,16 +1,18 @@
 """`veil doctor` on the container runtime that a node's settings name."""
 
+import os
 import socket
 from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
 
-from veil.cli.diagnosis import container_checks
+from veil.cli.diagnosis import container_checks, view_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings, write_settings
 from veil.errors import RuntimeUnavailable
+from veil.runtime.containerd.isolation import answers
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOCKET")]
@@ -97,3 +99,39 @@ def test_the_profile_is_named(
         (tmp_path / "profiles").write_text(f"{loaded}\n")
     check = on_debian_12(tmp_path, monkeypatch, trial)["apparmor"]
     assert (check.level, words in check.said) == (level, True)
+
+
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        ({"VEIL_RUNTIME": "docker"}, "docker"),
+        ({"VEIL_RUNTIME": "process"}, "process"),
+        ({"VEIL_RUNTIME": "kubernetes"}, "kubernetes"),
+        ({"VEIL_RUNTIMES": "runc,gvisor=/bin/runsc", "VEIL_RUNTIME_LEAST": "gvisor"}, "gVisor"),
+        ({"VEIL_RUNTIMES": "crun=/bin/crun"}, "only under runc"),
+        ({"VEIL_RUNTIMES": "kata=io.containerd.kata.v2"}, "its shim"),
+    ],
+)
+def test_a_runtime_that_shows_guests_the_machine_is_named(tmp_path: Path, values: dict[str, str], words: str) -> None:
+    (finding,) = view_checks.findings(load_settings(tmp_path, NEEDED | values))
+    assert (finding.level, words in finding.said) == (Level.WARN, True)
+
+
+@pytest.mark.parametrize(
+    ("kernel", "runc", "libseccomp", "words"),
+    [
+        ("5.10.0-9", "1.1.5+ds1", "2.5.4", "their own"),
+        ("5.4.0", "1.3.0", "2.6.0", "Linux is older"),
+        ("6.1.0", "1.0.0~rc93", "2.5.1", "runc is older"),
+        ("6.1.0", "1.1.0", "2.4.3", "libseccomp older"),
+    ],
+)
+def test_answers_need_a_recent_kernel_and_runc(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kernel: str, runc: str, libseccomp: str, words: str
+) -> None:
+    (tmp_path / "runc").write_text(f"#!/bin/sh\necho runc version {runc}\necho libseccomp: {libseccomp}\n")
+    (tmp_path / "runc").chmod(0o755)
+    monkeypatch.setattr(answers, "search_path", lambda: str(tmp_path))
+    monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Linux", "", kernel, "", "x86_64")))
+    (finding,) = view_checks.findings(load_settings(tmp_path, NEEDED))
+    assert (finding.level is Level.OK, words in finding.said) == (words == "their own", True)

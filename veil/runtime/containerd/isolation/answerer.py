@@ -51,7 +51,7 @@ _MESSAGE_BYTES, _STATE_BYTES = 256, 1 << 16
 _END = "/"
 """The last message of a list has this in place of a container. The answerer's carries its version and the socket."""
 
-_libc = ctypes.CDLL(None)
+_libc, _libc_with_gil = ctypes.CDLL(None), ctypes.PyDLL(None)
 
 
 class HeldListeners:
@@ -295,12 +295,15 @@ class Calls:
 
 
 def _write_memory(listener: int, id: int, pid: int, address: int, data: bytes) -> None:
-    """A call that still waits after the file is open proves that ``pid`` has not become another process's."""
+    """A call that still waits after the file is open proves that ``pid`` has not become another process's.
+
+    A signal can end the wait, so no other thread gets a turn between that check and the write.
+    """
     memory = os.open(f"/proc/{pid}/mem", os.O_WRONLY)
     try:
-        fcntl.ioctl(listener, _IS_VALID, struct.pack("Q", id))
-        if os.pwrite(memory, data, address) != len(data):
-            raise OSError(errno.EFAULT, "the buffer ends early")
+        has_left = _libc_with_gil.ioctl(listener, ctypes.c_ulong(_IS_VALID), struct.pack("Q", id))
+        if has_left or os.pwrite(memory, data, address) != len(data):
+            raise OSError(errno.EFAULT, "the caller or its buffer is gone")
     finally:
         os.close(memory)
 
