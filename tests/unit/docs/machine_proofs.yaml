@@ -32,6 +32,7 @@ Devices:
   - tests/integration/runtime/test_containerd_isolation.py::test_devices_that_are_given
   - tests/integration/runtime/test_containerd_isolation.py::test_what_is_refused
 Memory:
+  - tests/integration/runtime/guests/test_guest_view.py::test_the_owners_containers_run_out_of_their_own_memory
   - tests/integration/runtime/test_containerd_isolation.py::test_limits_are_the_kernels
   - tests/integration/runtime/test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine
 Swap:
@@ -67,14 +68,38 @@ Number of instances:
 When the machine's memory runs out:
   - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
   - tests/unit/runtime/containerd/test_spec.py::test_who_stays_within_its_memory_is_ended_after_who_was_given_none
-"Memory, load and processors in files (`/proc/meminfo`, `/proc/loadavg`, `/proc/cpuinfo`, `/proc/stat`)":
+"Memory and load (`free`, `uptime`, `sysinfo`, `/proc/meminfo`, `/proc/loadavg`, `/proc/stat`)":
+  - tests/integration/runtime/guests/test_guest_view.py::test_nothing_that_a_guest_reads_follows_the_machines_load
   - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
-  - tests/unit/runtime/containerd/isolation/test_proc_files.py
-"What others wait for (`/proc/pressure`)":
-  - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
-System calls that describe the machine:
+  - tests/integration/runtime/test_containerd_disclosure.py::test_sysinfo_has_its_own_memory
+"Processors (`nproc`, `sched_getaffinity`, `/proc/cpuinfo`)":
+  - tests/integration/runtime/guests/test_guest_view.py::test_a_guest_keeps_what_programs_need
+  - tests/integration/runtime/guests/test_guest_view.py::test_the_owner_can_pin_threads_without_a_limit
+"The rest of `/proc`":
+  - tests/integration/runtime/guests/test_guest_view.py::test_nothing_that_a_guest_reads_follows_the_machines_load
   - tests/integration/runtime/test_containerd_disclosure.py::test_the_owners_monitor_reads_the_machine
-Other files that describe it:
-  - tests/integration/runtime/test_containerd_disclosure.py::test_the_owners_monitor_reads_the_machine
+"`/sys`":
+  - tests/integration/runtime/guests/test_guest_view.py::test_a_guest_keeps_what_programs_need
+  - tests/unit/runtime/containerd/isolation/test_guest_files.py
+"Disk (`df`)":
+  - tests/integration/agent/test_guest_disk.py::test_no_mount_of_a_guest_moves_with_the_hosts_disk
+"`resourceFieldRef` without a limit":
+  - tests/unit/agent/plan/test_addresses.py::test_a_guest_without_limits_is_told_the_share
+"With `hostPID`":
+  - tests/integration/runtime/test_containerd_disclosure.py::test_with_the_machines_processes_it_has_the_machines_memory
+"A node without a share":
+  - tests/integration/runtime/guests/test_guest_view.py::test_the_limits_follow_the_share_and_spare_guests_that_are_leaving
+"The runtimes `docker` and `process`, a Kubernetes member, Linux before 5.9":
+  - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_a_runtime_that_shows_guests_the_machine_is_named
+"runc before 1.1, or another program in its place":
+  - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_answers_need_a_recent_kernel_and_runc
+"gVisor, virtual machines":
+  - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_a_runtime_that_shows_guests_the_machine_is_named
+"Timing":
+  - tests/integration/runtime/guests/test_guest_view.py::test_what_stays_visible
+"Fixed facts":
+  - tests/integration/runtime/guests/test_guest_view.py::test_what_stays_visible
+"Counters that no mount can cover":
+  - tests/integration/runtime/guests/test_guest_view.py::test_what_stays_visible
 Disk and network speed:
   - tests/unit/runtime/containerd/test_spec.py::test_nothing_limits_how_fast_it_reads_and_writes

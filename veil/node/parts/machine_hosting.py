@@ -45,7 +45,7 @@ from veil.node.runtimes import (
 from veil.placement.rules.policies import LentShare
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.ports import Runtime
-from veil.types import ObjectId, ReplicaKey
+from veil.types import Figures, ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.merkle import leaf_hash
 from veil.wire.needs import Feature, MachineNeeds
@@ -88,7 +88,8 @@ class MachineHosting:
         self._pressures, self._gpus = pressure.Pressures(runtime, base.clock), gpus.Gpus(runtime)
         self._own_use = own_use.OwnUse(daemon_socket(settings))
         self._limits, self._owns = LimitReadings(), state.viewpoint.owns
-        self._limited_share = base.lending.share
+        self._guest_book = state.guests.book
+        self._limited_for: tuple[Figures | None, bool] | None = None
         self._claims = DataDirectories(directory / CLAIMS, base.clock)
         consent = Consent(
             network=settings.host_network == "yes",
@@ -236,12 +237,16 @@ class MachineHosting:
             await self._keep_limits(self._runtime)
 
     async def _follow_share(self) -> None:
-        if isinstance(self._runtime, ContainerdRuntime) and self._base.lending.share != self._limited_share:
+        if isinstance(self._runtime, ContainerdRuntime) and self._share_and_notice() != self._limited_for:
             await self._leave_room(self._runtime)
 
     async def _leave_room(self, runtime: ContainerdRuntime) -> list[str]:
-        share = self._limited_share = self._base.lending.share
-        return await leave_room(self._base.settings, runtime, self._own_use.memory_bytes, self.capacity.promised_cpu_milli, share)
+        share, notice = self._limited_for = self._share_and_notice()
+        own_bytes, promised_milli = self._own_use.memory_bytes, self.capacity.promised_cpu_milli
+        return await leave_room(self._base.settings, runtime, own_bytes, promised_milli, share, notice=notice)
+
+    def _share_and_notice(self) -> tuple[Figures | None, bool]:
+        return self._base.lending.share, bool(self._guest_book.notices)
 
     async def _keep_limits(self, runtime: ContainerdRuntime) -> None:
         shared = await self._leave_room(runtime)

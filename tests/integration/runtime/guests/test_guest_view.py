@@ -1,6 +1,7 @@
 """A guest sees the share, and meets nothing of the owner's load."""
 
 import os
+import socket
 import subprocess
 import sys
 from dataclasses import replace
@@ -129,3 +130,16 @@ async def test_the_owner_can_pin_threads_without_a_limit(lender: Lender) -> None
     await lender.start("owners", guest=False)
     last = max(os.sched_getaffinity(0))
     assert await lender.shell("owners", f"taskset {1 << last:x} grep Cpus_allowed_list /proc/self/status | cut -f 2") == str(last)
+
+
+async def test_what_stays_visible(lender: Lender) -> None:
+    """The manual admits these."""
+    await lender.start("guest")
+    facts = ("/proc/version", "/proc/sys/kernel/threads-max", "/sys/devices/system/cpu/possible")
+    assert await lender.shell("guest", f"cat {' '.join(facts)}") == "".join(Path(fact).read_text() for fact in facts).strip()
+    assert int((await lender.shell("guest", "cat /proc/1/schedstat")).split()[1]) > 0
+    with socket.socket():
+        covered, real = (
+            await lender.shell("guest", "grep -ho 'alloc [0-9]*' /proc/net/sockstat /proc/1/net/sockstat")
+        ).splitlines()
+    assert covered == "alloc 0" != real
