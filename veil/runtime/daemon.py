@@ -193,7 +193,7 @@ class PrivateContainerd:
         if not self._state.is_symlink():
             remove_tree(self._state)
         leftovers.remove_cgroups(self.cgroup_parent)
-        for path in (self._record, self.socket, self.socket.with_name(self.socket.name + ".ttrpc")):
+        for path in (self._record, *self.directory.glob("*.sock"), self.socket.with_name(self.socket.name + ".ttrpc")):
             path.unlink(missing_ok=True)
 
     def _shims(self) -> list[ProcessId]:

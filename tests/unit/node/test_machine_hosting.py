@@ -13,7 +13,7 @@ from veil.node.conditions.limits import NAMED_MAX, LimitReadings
 from veil.node.parts import machine_hosting
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.runtime.containerd import ContainerdRuntime
-from veil.types import ObjectId
+from veil.types import Figures, ObjectId
 
 OWN, STRANGERS = ObjectId(b"o" * 32), ObjectId(b"s" * 32)
 CLASSES = (("runc", ""), ("gvisor", "/usr/bin/runsc"))
@@ -64,3 +64,14 @@ def test_many_missing_limits_make_one_short_warning(caplog: pytest.LogCaptureFix
         readings.note({f"container {number}": ["memory"] for number in range(NAMED_MAX + 3)})
     (warning,) = caplog.messages
     assert (warning.count("memory"), warning.endswith("and 3 more")) == (NAMED_MAX, True)
+
+
+async def test_the_limits_are_set_again_when_the_share_changes_or_a_notice_ends(tmp_path: Path) -> None:
+    runtime = Mock(ContainerdRuntime, limit=AsyncMock(return_value=[]), weight=Mock())
+    hosting, share = hosting_in(tmp_path, runtime), Figures(cpu_milli=300, memory_bytes=1 << 28, disk_bytes=0, gpu_count=0)
+    follow = next(loop.work for loop in hosting.loops() if loop.name == "limits of the share")
+    for lent, notices in ((share, ["guest"]), (share, []), (share, []), (None, [])):
+        hosting._base.lending.share, hosting._guest_book.notices = lent, notices
+        await follow()
+    calls = [(call.args[1] and call.args[1].memory_bytes, call.kwargs["notice"]) for call in runtime.limit.await_args_list]
+    assert calls == [(1 << 28, True), (1 << 28, False), (None, False)]

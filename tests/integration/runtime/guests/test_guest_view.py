@@ -11,8 +11,10 @@ import pytest
 
 from tests.integration.runtime.guests.guest_readings import LOAD, READ_ALL, assert_own_use, changes, parse
 from tests.integration.runtime.guests.lender import SHARE, WHOLE, Lender
+from tests.integration.runtime.unpacked import runsc
 from tests.integration.runtime.waiting import eventually
 from veil.errors import ContainerFailed
+from veil.runtime.classes import offered_classes
 from veil.runtime.containerd.isolation.proc_files import memory_limit
 from veil.runtime.machine.cgroups import limits_below, roots
 from veil.runtime.ports import ContainerState, Mount
@@ -143,3 +145,13 @@ async def test_what_stays_visible(lender: Lender) -> None:
             await lender.shell("guest", "grep -ho 'alloc [0-9]*' /proc/net/sockstat /proc/1/net/sockstat")
         ).splitlines()
     assert covered == "alloc 0" != real
+
+
+async def test_a_guest_under_gvisor_lives_in_the_share(lender: Lender, tmp_path: Path) -> None:
+    if (program := runsc()) is None:
+        pytest.skip("no runsc here: `make test-gvisor` fetches it")
+    await lender.runtime.close()
+    await lender.connect(user_namespaces=False, classes=offered_classes([("gvisor", str(program))], "", tmp_path / "launchers"))
+    await lender.start("guest", runtime_class="gvisor", memory_bytes=64 * MIB, read_only_root=True)
+    (limits,) = limits_below(f"{lender.private.cgroup_parent}/guests")
+    assert await lender.memory_bytes("guest") == limits.memory_bytes

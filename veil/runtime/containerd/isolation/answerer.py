@@ -35,6 +35,7 @@ ANSWERER, KEEPER = "answerer", "keeper"
 TICK_S = 1.0
 PATIENCE_S = 5.0
 RETRY_S = 0.05
+PRUNE_S = 10.0
 
 LISTENERS_MAX = 128
 """Of one container. An exec that leaves a process behind keeps its listener; beyond this number the oldest exec loses it."""
@@ -135,7 +136,12 @@ class Keeper:
         self._start_answerer()
         self._listeners.send(peer)
         _send(peer, _END, 0)
+        pruned_s = time.monotonic()
         while self._is_wanted():
+            if time.monotonic() - pruned_s > PRUNE_S:
+                pruned_s = time.monotonic()
+                for container in list(self._listeners.held):
+                    self._listeners.prune(container)
             if _poll([peer.fileno()], PATIENCE_S if self.connected.is_set() else TICK_S):
                 self._accept(*_receive(peer))
             else:
@@ -144,8 +150,8 @@ class Keeper:
     def _accept(self, container: str, number: int, files: list[int]) -> None:
         if container != _END:
             self._listeners.add(container, number, files[0])
-            for known in list(self._listeners.held) if self.connected.is_set() else ():
-                self._listeners.prune(known)
+            if self.connected.is_set():
+                self._listeners.prune(container)
             return
         self.hold_server(files[0])
         self.connected.set()
