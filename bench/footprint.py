@@ -42,10 +42,13 @@ def processes_of(node: Mapping[str, Any]) -> dict[str, int]:
 
 
 def all_processes_of(node: Mapping[str, Any]) -> dict[str, int]:
-    """The same, and the process that carries connections. That one outlives the node, so it is found by its arguments."""
+    """The same, and the processes that serve containers. They outlive the node, so they are found by their arguments."""
     own = {CARRIER, str(Path(node["directory"], "peer.key"))}
     carriers = [one.pid for one in psutil.process_iter(["cmdline"]) if own <= set(one.info["cmdline"] or ())]
-    return processes_of(node) | {f"carrier-{number}" if number else "carrier": pid for number, pid in enumerate(carriers)}
+    programs = {str(path) for path in Path(node["directory"]).glob("containerd/veil-views/*/answerer.py")}
+    answering = [one.pid for one in psutil.process_iter(["cmdline"]) if programs & set(one.info["cmdline"] or ())]
+    pids = processes_of(node) | {f"answerer-{number}": pid for number, pid in enumerate(answering)}
+    return pids | {f"carrier-{number}" if number else "carrier": pid for number, pid in enumerate(carriers)}
 
 
 def footprints(nodes: Sequence[Sequence[int]], period_s: float) -> list[Footprint]:
