@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ConfigInvalid, StorageUnavailable
+from veil.lending import guest_book
 from veil.lending.hours import WeeklySpan
 from veil.lending.stored import FILE, Lending
 from veil.lending.terms import Terms
@@ -49,3 +50,16 @@ def test_a_damaged_file_is_refused(tmp_path: Path, text: str) -> None:
     (tmp_path / FILE).write_text(text)
     with pytest.raises(ConfigInvalid, match=FILE):
         Lending(tmp_path)
+
+
+def test_a_damaged_guest_book_begins_again_and_a_failed_write_is_repeated(tmp_path: Path) -> None:
+    (path := tmp_path / guest_book.FILE).write_text("{")
+    book = guest_book.GuestBook(tmp_path)
+    assert (book.stays, book.notices, book.is_drained) == ({}, {}, False)
+    path.unlink()
+    path.mkdir()
+    book.is_drained = True
+    book.save()
+    path.rmdir()
+    book.save()
+    assert guest_book.GuestBook(tmp_path).is_drained
