@@ -8,6 +8,9 @@ bench-tasks: setup .setup/kubernetes ## 500 short Pods in a TaskPool, beside Kub
 bench-virtual-node: setup $(PAIR) ## how much later a Pod starts on the node `veil` than on a real node (five minutes; OPTIONS=; root)
 	@$(BIN)/python -m bench.virtual_node $(OPTIONS)
 
+bench-guest-disk: setup ## writes and starts on the guests' file system, beside the host's disk (two minutes; OPTIONS=; root)
+	@$(BIN)/python -m bench.guest_disk $(OPTIONS)
+
 bench-isolation: setup ## whether connections slip through while the firewall's rules change, and how long 1,000 instances' take (a minute; root)
 	@$(BIN)/python -m bench.isolation
 

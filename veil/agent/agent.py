@@ -120,7 +120,7 @@ class Agent:
         self._images = ImagePulls(
             runtime, clock, self._queue.add, setup.image_policy, has_share=lambda: self._volumes.guests.share() is not None
         )
-        self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed, self._images.of_guests)
+        self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.missing, self._images.of_guests)
         self._containers = Containers(runtime, setup.node)
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
@@ -232,6 +232,10 @@ class Agent:
     @property
     def guest_disk_use(self) -> GuestDiskUse:
         return self._evictions.account.use()
+
+    def crowding_bytes(self) -> Mapping[ReplicaKey, int]:
+        """Returns what each guest holds of the disk besides its claims; nothing unless the share's disk is short."""
+        return self._evictions.crowding_bytes
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
         """Returns what an Instance holds of the disk, with its data. Raises VeilError, OSError."""

@@ -454,6 +454,21 @@ async def test_only_trusted_callers_have_what_is_the_operators(
     assert await runtime.pull(image, trusted=False) == manifest
 
 
+async def test_a_guests_image_is_held_to_the_share_also_if_the_owner_has_its_layers(
+    runtime: ContainerdRuntime, registry: Registry
+) -> None:
+    runtime._images._registries = Registries(listed=("localhost",))
+    owners, guests, limits = f"{registry.address}/a/b:1", f"localhost:{registry.address.partition(':')[2]}/a/b:1", [1]
+    runtime.guests_image_bytes = limits.pop
+    manifest = await runtime.pull(owners)
+    size_bytes = await runtime.image_bytes(owners)
+    limits[:0] = [2 * size_bytes, size_bytes - 1]
+    for _ in range(2):
+        with pytest.raises(ImageUnavailable, match="too large"):
+            await runtime.pull(guests, trusted=False)
+    assert await runtime.pull(guests, trusted=False) == manifest
+
+
 async def test_a_registry_leads_nobody_into_private_networks(
     runtime: ContainerdRuntime, registry: Registry, archive: Path
 ) -> None:

@@ -78,7 +78,9 @@ class Evictions:
         self._marks = logs.root.with_name("evicted")
         self._plans = plans
         self._images = images
-        self.account = DiskAccount(volumes.guests)
+        self.account = DiskAccount(volumes.guests, clock)
+        self.crowding_bytes: dict[ReplicaKey, int] = {}
+        """What each guest holds besides its claims, while the share's disk is short."""
         self._wake = wake
         self._pending: dict[ReplicaKey, Eviction] = {}
         self._pauses: dict[ReplicaKey, Trouble] = {}
@@ -135,22 +137,24 @@ class Evictions:
         plans, size_bytes = self._present(in_share=True), self._volumes.guests.lent_bytes()
         wanted = [planned.spec.image for plan in plans.values() for planned in plan.everything]
         await self._images.collect_of_guests(wanted, size_bytes)
+        allowed_bytes = self.account.allowed_bytes()
         if size_bytes is None:
+            self.crowding_bytes = {}
             return []
-        short = self.account.is_short()
+        short = self.account.is_short(size_bytes)
         seen = await self._hold_to_limits(
             {key: plan for key, plan in plans.items() if short or is_limited(plan) or not self._volumes.guest_folder(key.text)}
         )
         parts = parts_of((plan, held) for _, plan, held in seen)
-        claims = self._volumes.guest_claims
-        idle = claims.on_host() - {volume.source for plan in plans.values() for volume in plan.volumes}
-        self.account.note(parts, await claims.idle_bytes(idle))
+        self.crowding_bytes = {key: held.disk_bytes for key, _, held in seen if short}
+        used = {volume.source for plan in plans.values() for volume in plan.volumes}
+        self.account.note(parts, await self._volumes.guest_claims.idle(used))
         if not plans or not self._none_is_leaving(plans):
             return parts
-        if short and self.account.is_short() and (worst := most_over(seen, {})) is not None:
+        if short and self.account.needs_eviction() and (worst := most_over(seen, {})) is not None:
             why = "the disk that the node lends is nearly full and this instance was furthest above its request"
             self._evict(worst, Eviction(why, for_the_node=True))
-        elif sum((images := await image_shares(self._runtime, plans)).values()) > size_bytes:
+        elif sum((images := await image_shares(self._runtime, plans)).values()) > allowed_bytes:
             why = "the guests' images are larger than the disk that the node lends, and this instance had the largest"
             self._evict(max(images, key=lambda key: (images[key], key)), Eviction(why, for_the_node=True))
         return parts

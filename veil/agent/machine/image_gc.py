@@ -26,14 +26,14 @@ PERIOD_S = 300.0
 
 
 class ImageGc:
-    """Collects unused images. ``wanted`` returns the images of what is to run here. ``removed`` is called when images went."""
+    """Collects unused images. ``wanted`` returns the images of what is to run here. ``removed`` gets each that went."""
 
     def __init__(
         self,
         runtime: Runtime,
         clock: Clock,
         wanted: Callable[[], Iterable[str]],
-        removed: Callable[[], None],
+        removed: Callable[[str], None],
         of_guests: dict[str, float],
     ) -> None:
         self._of_guests = of_guests
@@ -70,7 +70,7 @@ class ImageGc:
         old = [image for image in images if now_s - self._seen_s[image.name] >= MIN_AGE_S and image.name not in self._of_guests]
         for image in candidates(old, used, self._used_s):
             await self._runtime.remove_image(image.name)
-            self._removed()
+            self._removed(image.name)
             log.info("image %s removed: the disk is full", image.name)
             count += 1
             if percent(await self._runtime.disk()) <= LOW_PERCENT:
@@ -94,7 +94,7 @@ class ImageGc:
                 del sizes[name], self._of_guests[name]
                 if name not in _full(self._wanted()):
                     await self._runtime.remove_image(name)
-                self._removed()
+                self._removed(name)
         return None
 
 

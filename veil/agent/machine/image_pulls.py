@@ -17,7 +17,7 @@ from veil.agent.status import IMAGE_PULL, IMAGE_REFUSED_BY_NODE, PULLING
 from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
-from veil.runtime.images.reference import parse_reference
+from veil.runtime.images.reference import full_name, parse_reference
 from veil.runtime.ports import Runtime
 from veil.slots import NamespaceSlots
 from veil.types import NO_NAMESPACE, Clock, Generation, NamespaceId, ObjectId, ReplicaKey
@@ -241,7 +241,7 @@ class ImagePulls:
 
     def missing(self, image: str) -> None:
         """Notes that an image that was thought present is not."""
-        self._present = {request: what for request, what in self._present.items() if request.image != image}
+        self._present = {request: what for request, what in self._present.items() if full_name(request.image) != full_name(image)}
 
     async def loaded(self) -> set[ReplicaKey]:
         """Returns the Instances whose pause is over because their image was loaded into this node since. Raises VeilError."""
@@ -253,10 +253,6 @@ class ImagePulls:
         for request in found:
             self._troubles.pop(request, None)
         return {key for request in found for key in self._disappointed.pop(request, ())}
-
-    def some_removed(self) -> None:
-        """Forgets which images are present, because some were removed: each that is still here costs a look."""
-        self._present.clear()
 
     async def close(self) -> None:
         pulls = list(self._pulls.values())

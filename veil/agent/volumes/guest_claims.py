@@ -8,12 +8,14 @@ import asyncio
 import errno
 import logging
 import os
+import re
 import shutil
 import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
 from threading import Lock
+from typing import NamedTuple
 
 from veil import subprocesses
 from veil.agent.volumes.guest_disk import ARRIVING, CLAIMS, MARGIN_BYTES, GuestDisk, is_lent
@@ -36,8 +38,18 @@ PERIOD_S = 10.0
 RETRY_S = 3600.0
 """How long a folder that could not be brought back is left alone."""
 
+_HOME = re.compile(r"([0-9a-f]{64})\.")
 _ASIDE = ".before-"
 """Follows the name of a folder in that of its earlier data, which the node keeps for seven days."""
+
+
+class IdleClaim(NamedTuple):
+    """A guest's data that no Instance uses."""
+
+    owner: ObjectId | None
+    """The StatefulSet or claim that it was made for; None for data that a restore has replaced."""
+    held_bytes: int
+    is_lent: bool
 
 
 class GuestClaims:
@@ -78,7 +90,8 @@ class GuestClaims:
                 await asyncio.shield(self._moves[home.name])
 
     def release(self, holder: str) -> None:
-        self._held.pop(holder, None)
+        if names := self._held.pop(holder, None):
+            self._idle_bytes = {path: size for path, size in self._idle_bytes.items() if path.parent.name not in names}
 
     async def sync(self) -> None:
         """Removes what crashes have left. Without a share, brings back the folders that nothing uses. Raises OSError."""
@@ -98,7 +111,7 @@ class GuestClaims:
 
     def tidy(self) -> None:
         """Gives each folder on the mounted file system its link, and removes links to nothing. Blocks. Raises OSError."""
-        if self._made.lacks_disk() or not self._copying.acquire(blocking=False):
+        if not self._guests.disk.is_mounted() or self._made.lacks_disk() or not self._copying.acquire(blocking=False):
             return
         try:
             self._remove_litter()
@@ -113,25 +126,19 @@ class GuestClaims:
         finally:
             self._copying.release()
 
-    def on_host(self) -> set[Path]:
-        """Returns the directories of guests' claims that lie on the host's disk."""
-        homes = [home for home in self._root.glob("*.*") if not home.is_symlink() and self._is_a_guests(home.name)]
-        return {directory for home in homes for directory in home.glob("[!.]*")}
-
-    async def idle_bytes(self, directories: set[Path]) -> int:
-        """Returns what these unused claims hold. Each is counted once for as long as the caller keeps naming it."""
-        sizes = {directory: size for directory, size in self._idle_bytes.items() if directory in directories}
-        for directory in directories - sizes.keys():
-            sizes[directory] = await asyncio.to_thread(tree_bytes, directory)
-        self._idle_bytes = sizes
-        return sum(size for size in sizes.values() if size < UNCOUNTABLE)
-
-    def _is_a_guests(self, name: str) -> bool:
-        try:
-            owner = bytes.fromhex(name.partition(".")[0])
-        except ValueError:
-            return False
-        return len(owner) == 32 and not self._guests.owns(ObjectId(owner))
+    async def idle(self, used: Collection[Path]) -> list[IdleClaim]:
+        """Returns the guests' claims besides the ``used`` directories. Each is counted once after each use."""
+        claims = {}
+        for home in filter(os.path.isdir, self._root.glob("*.*")):
+            if not (named := _HOME.match(home.name)) or self._guests.owns(owner := ObjectId(bytes.fromhex(named[1]))):
+                continue
+            for directory in set(home.glob("[!.]*")).difference(used):
+                if directory not in self._idle_bytes:
+                    size_bytes = await asyncio.to_thread(tree_bytes, directory)
+                    self._idle_bytes[directory] = size_bytes if size_bytes < UNCOUNTABLE else 0
+                claims[directory] = IdleClaim(None if _ASIDE in home.name else owner, self._idle_bytes[directory], is_lent(home))
+        self._idle_bytes = {directory: size for directory, size in self._idle_bytes.items() if directory in claims}
+        return list(claims.values())
 
     def _is_held(self, name: str) -> bool:
         return any(name.partition(_ASIDE)[0] in names for names in self._held.values())

@@ -91,8 +91,10 @@ class GuestDisk:
         *,
         obstacle: str = "",
         owns: Callable[[ObjectId], bool] = lambda object_id: True,
+        notice_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
         self.owns = owns
+        self.notice_s = notice_s
         self.share = share
         self.disk = FixedDisk(directory.resolve() / POINT)
         self._is_usable = not obstacle

@@ -6,7 +6,7 @@ namespace.
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -128,6 +128,9 @@ class LocalClaims:
         try:
             await self._guests.hold(holder, [self.directory(order.claim)], as_guest=as_guest)
             yield
+            if as_guest:
+                with suppress(OSError):  # the next sync links the data of before, too
+                    await asyncio.to_thread(self._guests.tidy)
         finally:
             self._guests.release(holder)
 

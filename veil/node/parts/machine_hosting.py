@@ -145,7 +145,9 @@ class MachineHosting:
     def _guest_disk(self) -> guest_disk.GuestDisk:
         settings, lending = self._base.settings, self._base.lending
         obstacle = obstacle_in(self._runtime, settings.containerd_snapshotter)
-        guests = guest_disk.GuestDisk(settings.directory, lambda: lending.share, obstacle=obstacle, owns=self._owns)
+        guests = guest_disk.GuestDisk(
+            settings.directory, lambda: lending.share, obstacle=obstacle, owns=self._owns, notice_s=lambda: lending.terms.notice_s
+        )
         if isinstance(self._runtime, ContainerdRuntime):
             self._runtime.guests_image_bytes = guests.lent_bytes
         return guests
@@ -162,6 +164,8 @@ class MachineHosting:
         return LentShare(
             size=share,
             disk_taken_bytes=disk.unpromised_bytes,
+            kept_bytes=disk.kept_bytes,
+            is_disk_short=disk.is_short,
             closed=self.capacity.off_duty or disk.is_closed,
             instances_max=self._base.settings.instances,
         )

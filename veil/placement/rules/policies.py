@@ -67,6 +67,9 @@ class LentShare:
     size: Figures
     disk_taken_bytes: int = 0
     """What guests have on their disk beyond the promises."""
+    kept_bytes: Mapping[ObjectId, int] = field(default_factory=dict)
+    """The part of that which is in unused claims, by the StatefulSet or the claim that they were made for."""
+    is_disk_short: bool = False
     closed: bool = False
     instances_max: int = 0
     """How many replicas the whole node may have; 0 for any number."""

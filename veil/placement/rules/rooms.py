@@ -9,9 +9,11 @@ from dataclasses import dataclass, replace
 
 from veil.placement.local import Local
 from veil.placement.ports import CapacityPort
+from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.policies import OWNER, LentShare
 from veil.placement.rules.reach import has_share
 from veil.types import NOTHING, Figures, NamespaceId, ObjectId, ReplicaKey, namespace_of
+from veil.wire.steering import is_at
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,6 +47,7 @@ class Rooms:
         share, borrower = traits.share(), traits.borrower(workload)
         if borrower == OWNER:
             return self.of_owner()
+        share = share and self._without_data_of(workload, share)
         room = self._free_for_guests(traits.withheld(workload)) if share is None else self._of_guests(share, self._held(besides))
         if borrower is None:
             return room if share is None else _closed(room)
@@ -80,11 +83,23 @@ class Rooms:
         self._capacity.restore(key, figures, ttl_s)
         return True
 
+    def _without_data_of(self, workload: ObjectId, share: LentShare) -> LentShare:
+        """Returns the share for a workload that comes back to its claims. Their data is in its demand, and must not count twice.
+
+        The names of PersistentVolumeClaims are sealed in the template, so all unused ones of the namespace count as its own.
+        """
+        kept = {owner: size for owner, size in share.kept_bytes.items() if namespace_of(owner) == namespace_of(workload)}
+        stored = anchored(self.local.view, workload) if kept else None
+        if stored is None or not any(place and is_at(place, self.local.peer) for place in stored.envelope.steering.places):
+            return share
+        own_bytes = kept.get(workload, sum(kept.values()))
+        return replace(share, disk_taken_bytes=max(0, share.disk_taken_bytes - own_bytes), is_disk_short=False)
+
     def _of_guests(self, share: LentShare, held: _Held) -> Room:
         free = _unused(share, held).without(replace(NOTHING, disk_bytes=share.disk_taken_bytes))
         guests = sum(holder != OWNER for holder, _ in held)
         room = Room(total=share.size, free=free, full=share.instances_max > 0 and guests >= share.guests_max)
-        return _closed(room) if share.closed or share.is_empty else room
+        return _closed(room) if share.closed or share.is_disk_short or share.is_empty else room
 
     def _of_owner(self, share: LentShare, held: _Held) -> Room:
         room, own = self._whatever_is_free(_unused(share, held)), sum(holder == OWNER for holder, _ in held)

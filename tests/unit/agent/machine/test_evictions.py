@@ -1,7 +1,6 @@
 """Who holds too much of the disk is ended, and what it held is freed."""
 
 import asyncio
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -9,19 +8,17 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
+from tests.unit.agent.machine.disk_users import MB, asking, mounting, writing
 from veil.agent.machine import evictions
 from veil.agent.machine.disk_use import EVICTED_MIN_BYTES, Held, most_over
 from veil.agent.machine.image_gc import MIN_AGE_S
 from veil.agent.machine.pressure import Headroom, Pressure
-from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import EVICTED
 from veil.runtime.ports import Stats
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
-
-MB = 1 << 20
 
 
 @pytest.fixture(autouse=True)
@@ -34,19 +31,6 @@ def no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(asyncio, "to_thread", at_once)
 
 
-def asking(wanted: DesiredInstance, disk_bytes: int, name: str = "main") -> DesiredInstance:
-    """The same with this much ephemeral-storage for a container."""
-    figures = ContainerResources(cpu_milli=50, memory_bytes=MB, disk_bytes=disk_bytes)
-    return replace(wanted, resources=Resources(containers={**wanted.resources.containers, name: figures}))
-
-
-def writing(host: Any, number: int, size: int, **template: Any) -> DesiredInstance:
-    command = ("write", str(size))
-    host.machine.behaviours[command] = Behaviour(written_bytes=size)
-    made: DesiredInstance = host.instance(number, command=command, **template)
-    return made
-
-
 def fill(host: Any, volume: str, size: int, kind: str = "disk", number: int = 1) -> Path:
     path: Path = host.log_dir.with_name("volumes") / host.key(number).text / kind / volume / "data"
     path.write_bytes(bytes(size))
@@ -54,12 +38,6 @@ def fill(host: Any, volume: str, size: int, kind: str = "disk", number: int = 1)
 
 
 EMPTY = {"name": "data", "emptyDir": {}}
-
-
-def mounting(wanted: DesiredInstance, *volumes: Mapping[str, Any]) -> DesiredInstance:
-    (container,) = wanted.spec["containers"]
-    mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes]
-    return replace(wanted, spec={**wanted.spec, "containers": [{**container, "volumeMounts": mounts}], "volumes": [*volumes]})
 
 
 @pytest.mark.long(in_ci=True)
