@@ -55,7 +55,7 @@ WORK: dict[str, Callable[[Path], None]] = {
 }
 
 
-def time_writes(work: Callable[[Path], None], roots: dict[bool, Path], own: bool) -> float:
+async def time_writes(work: Callable[[Path], None], roots: dict[bool, Path], own: bool) -> float:
     (folder := roots[own] / "bench").mkdir()
     (folder / "log").write_bytes(BLOCK)
     os.sync()
@@ -96,7 +96,7 @@ async def measure(machine: Machine, pairs: int) -> None:
     pids = await machine.pids()
     roots = {instance.own: Path(f"/proc/{pids[container_id(instance.key, 'main')]}/root") for instance in instances}
     for name, work in WORK.items():
-        await compare(name, partial(asyncio.to_thread, time_writes, work, roots), pairs)
+        await compare(name, partial(time_writes, work, roots), pairs)
 
 
 async def run(directory: Path, pairs: int) -> None:

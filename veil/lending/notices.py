@@ -59,6 +59,7 @@ class GuestPlace:
     figures: Figures
     stay: Stay
     used_memory_bytes: int = 0
+    used_disk_bytes: int = 0
     has_begun: bool = True
     has_data: bool = False
     can_move: bool = True
@@ -115,6 +116,9 @@ def _unwanted(
         causes |= dict.fromkeys(_beyond(quota, own, before), NoticeCause.QUOTA)
     if terms.share is not None:
         causes |= dict.fromkeys(_beyond(terms.share, left(), before), NoticeCause.SHARE)
+        modest_first = sorted(left(), key=lambda place: place.used_disk_bytes > place.figures.disk_bytes)
+        using = [replace(place, figures=replace(NOTHING, disk_bytes=place.used_disk_bytes)) for place in modest_first]
+        causes |= dict.fromkeys(_overflow(terms.share, using, before), NoticeCause.SHARE)
     return causes
 
 

@@ -6,6 +6,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 import pytest
 
@@ -32,7 +33,11 @@ def with_volumes(number: int, *, own: bool = False, **template: Any) -> DesiredI
     containers = [{**plain.spec["containers"][0], "volumeMounts": mounts}]
     resources = Resources(containers={"main": ContainerResources(memory_bytes=64 * MIB)})
     return replace(
-        plain, own=own, resources=resources, spec={**plain.spec, "containers": containers, "volumes": volumes, **template}
+        plain,
+        uid=uuid4().hex,
+        own=own,
+        resources=resources,
+        spec={**plain.spec, "containers": containers, "volumes": volumes, **template},
     )
 
 

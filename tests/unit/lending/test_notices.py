@@ -102,3 +102,8 @@ def test_only_an_hour_away_restarts_a_stay() -> None:
     assert follow_stays(away, ["web"], terms, 650) == {"web": Stay(50)}
     assert follow_stays(away, ["web"], terms, 600 + AWAY_S) == {"web": Stay(600 + AWAY_S)}
     assert follow_stays(away, [], terms, 600 + AWAY_S) == {}
+
+
+def test_a_guest_without_requests_goes_for_the_disk_that_it_uses() -> None:
+    guests = [guest("large", 0, used_disk_bytes=150), guest("small", 0, 5, used_disk_bytes=10)]
+    assert list(decide_notices(Terms(share=replace(cores(1), disk_bytes=100)), guests, {}, 10)) == ["large"]

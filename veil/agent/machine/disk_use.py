@@ -5,7 +5,7 @@ is in it. The rules are the kubelet's. Figures stay in this process: what is sai
 """
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -99,15 +99,17 @@ def most_over(held: Iterable[tuple[ReplicaKey, InstancePlan, Held]], images: Map
     return worst if worst is not None and over[worst] >= EVICTED_MIN_BYTES else None
 
 
-async def image_shares(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan]) -> dict[ReplicaKey, int]:
+async def image_shares(
+    runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan], among: Collection[str] | None = None
+) -> dict[ReplicaKey, int]:
     """Returns the bytes of each Instance's images, divided among all that use them.
 
-    What was loaded by hand is the operator's own.
+    What was loaded by hand is the operator's own. With ``among``, only those images count.
 
     Raises VeilError.
     """
     shares = dict.fromkeys(plans, 0)
-    for image in [image.name for image in await runtime.images() if image.pulled]:
+    for image in [image.name for image in await runtime.images() if image.pulled and (among is None or image.name in among)]:
         users = [key for key, plan in plans.items() if image in {full_name(planned.spec.image) for planned in plan.everything}]
         size_bytes = await runtime.image_bytes(image) if users else 0
         for key in users:

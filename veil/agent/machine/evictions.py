@@ -31,6 +31,7 @@ from veil.agent.plan.spec import InstancePlan, LogPaths
 from veil.agent.status import EVICTED
 from veil.agent.volumes.directories import Volumes
 from veil.errors import ContainerFailed, NotFound, RuntimeUnavailable, VeilError
+from veil.runtime.images.reference import full_name
 from veil.runtime.ports import Runtime
 from veil.types import Clock, ReplicaKey
 
@@ -135,8 +136,11 @@ class Evictions:
 
     async def _look_at_guests(self) -> list[DiskPart]:
         plans, size_bytes = self._present(in_share=True), self._volumes.guests.lent_bytes()
-        wanted = [planned.spec.image for plan in plans.values() for planned in plan.everything]
-        await self._images.collect_of_guests(wanted, size_bytes)
+        specs = [planned.spec for plan in plans.values() for planned in plan.everything]
+        for spec in specs:
+            if spec.stdout.parent.exists():  # it got its image, perhaps before the share or from an earlier agent
+                self._images.of_guests.setdefault(full_name(spec.image), self._clock.monotonic_s())
+        await self._images.collect_of_guests([spec.image for spec in specs], size_bytes)
         allowed_bytes = self.account.allowed_bytes()
         if size_bytes is None:
             self.crowding_bytes = {}
@@ -154,7 +158,7 @@ class Evictions:
         if short and self.account.needs_eviction() and (worst := most_over(seen, {})) is not None:
             why = "the disk that the node lends is nearly full and this instance was furthest above its request"
             self._evict(worst, Eviction(why, for_the_node=True))
-        elif sum((images := await image_shares(self._runtime, plans)).values()) > allowed_bytes:
+        elif sum((images := await image_shares(self._runtime, plans, self._images.of_guests)).values()) > allowed_bytes:
             why = "the guests' images are larger than the disk that the node lends, and this instance had the largest"
             self._evict(max(images, key=lambda key: (images[key], key)), Eviction(why, for_the_node=True))
         return parts

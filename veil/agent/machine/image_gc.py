@@ -36,7 +36,7 @@ class ImageGc:
         removed: Callable[[str], None],
         of_guests: dict[str, float],
     ) -> None:
-        self._of_guests = of_guests
+        self.of_guests = of_guests
         self._runtime = runtime
         self._clock = clock
         self._wanted = wanted
@@ -67,7 +67,7 @@ class ImageGc:
         count = 0
         if percent(await self._runtime.disk()) < HIGH_PERCENT:
             return count
-        old = [image for image in images if now_s - self._seen_s[image.name] >= MIN_AGE_S and image.name not in self._of_guests]
+        old = [image for image in images if now_s - self._seen_s[image.name] >= MIN_AGE_S and image.name not in self.of_guests]
         for image in candidates(old, used, self._used_s):
             await self._runtime.remove_image(image.name)
             self._removed(image.name)
@@ -84,14 +84,14 @@ class ImageGc:
         ``wanted`` are those of the present guests. Raises VeilError.
         """
         if most_bytes is None:
-            return self._of_guests.clear()
-        if not (unused := self._of_guests.keys() - _full(wanted)):
+            return self.of_guests.clear()
+        if not (unused := self.of_guests.keys() - _full(wanted)):
             return None
         pulled = {image.name for image in await self._runtime.images() if image.pulled}
-        sizes = {name: await self._runtime.image_bytes(name) for name in pulled & self._of_guests.keys()}
-        for name in sorted(unused & pulled, key=lambda name: (self._of_guests[name], name)):
+        sizes = {name: await self._runtime.image_bytes(name) for name in pulled & self.of_guests.keys()}
+        for name in sorted(unused & pulled, key=lambda name: (self.of_guests[name], name)):
             if sum(sizes.values()) > most_bytes:
-                del sizes[name], self._of_guests[name]
+                del sizes[name], self.of_guests[name]
                 if name not in _full(self._wanted()):
                     await self._runtime.remove_image(name)
                 self._removed(name)

@@ -164,6 +164,7 @@ class GuestClaims:
     def _move(self, home: Path) -> None:
         with self._copying:
             if is_mounted_anywhere(home.name):  # by a container that an earlier agent has started
+                log.info("%s stays on its disk: a process has mounted it", home)
                 return
             other_side = self._root / MOVING / f".{time.time_ns()}"  # the copy of a killed node may still be writing
             try:

@@ -8,6 +8,7 @@ from veil.node.lending.desk import LendingDesk
 from veil.node.lending.reclaiming import MEASURE_S, PERIOD_S, LendingNode, Reclaiming
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.machine_hosting import MachineHosting
 
 
 class LendingCapability(Capability):
@@ -20,6 +21,7 @@ class LendingCapability(Capability):
             placement=work.placement,
             draining=work.draining,
             meter=work.hosting.meter,
+            used_disk_bytes=work.hosting.agent.crowding_bytes if isinstance(work.hosting, MachineHosting) else dict,
             busy_slots=lambda: slots.busy if slots is not None else (),
         )
         self._reclaiming = Reclaiming(parts)

@@ -6,7 +6,7 @@ as they allow it.
 
 import logging
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from veil.agent.ports import UseMeter
@@ -41,6 +41,7 @@ class LendingNode:
     draining: Draining
     meter: UseMeter
     busy_slots: Callable[[], Collection[ReplicaKey]]
+    used_disk_bytes: Callable[[], Mapping[ReplicaKey, int]] = dict
 
 
 class Reclaiming:
@@ -116,6 +117,7 @@ class Reclaiming:
                 figures=self.figures(binding) if workload else NOTHING,  # a deleted one displaces no other
                 stay=self._book.stays.get(guests.stay_name(binding.object_id), Stay(now_s)),
                 used_memory_bytes=self._used_bytes[binding.key] if workload else 0,
+                used_disk_bytes=self._node.used_disk_bytes().get(binding.key, 0),
                 has_begun=binding.state != "reserved",
                 has_data=steering.leaves_data,
                 can_move=not (steering.belongs_to_nodes or steering.once),

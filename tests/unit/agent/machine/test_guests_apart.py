@@ -62,7 +62,7 @@ async def seen_by_guests(directory: Path, share: Figures | None, seed: int, owne
             host.machine.disk_used_bytes = random.choice([10, 90, 99, 100]) << 30
             free.update(memory_free_bytes=random.choice([MB, 999 * MB]), pids=random.choice([100, 990]))
             host.want(*guests.values(), *owners)
-            await asyncio.sleep(30)
+            await asyncio.sleep(30.25)  # no step meets the end of a timer, where rounding would decide
             histories = defaultdict(list)
             for key, status in host.heard:
                 histories[key].append((status.phase, status.reason, status.message, status.ready))
