@@ -114,9 +114,9 @@ async def test_a_guest_leaves_at_closing_time_and_returns_at_opening_time(cluste
         lender, key = await with_database(cluster)
         now_s = int(lender.guests.clock.now_s())
         closes_s = (now_s + 75) // 60 * 60
-        hours = "-".join(time.strftime("%H:%M", time.localtime(at_s)) for at_s in (closes_s + 60, closes_s))
+        hours = "-".join(time.strftime("%H:%M", time.localtime(at_s)) for at_s in (closes_s + 180, closes_s))
         lender.change(Terms(share=SMALL, hours=read_hours(hours), notice_s=10))
-        for seconds, holders in ((closes_s - now_s - 1, [1]), (2, []), (58, []), (8, [1])):
+        for seconds, holders in ((closes_s - now_s - 1, [1]), (2, []), (178, []), (8, [1])):
             await lender.run(seconds)
             assert cluster.holders(key) == holders
 
