@@ -516,7 +516,7 @@ class NodeSettings:
     secret_reserve_percent: int = _setting(
         "VEIL_SECRET_RESERVE_PERCENT",
         f"the node hides a secret part of its size from other organisations, drawn once up to this percentage "
-        f"(at most {RESERVE_MAX_PERCENT}); 0 draws none. See docs/how-to/keep-a-secret-reserve.md",
+        f"(at most {RESERVE_MAX_PERCENT}); 0 draws none. See docs/concepts/privacy.md",
         value.at_most(RESERVE_MAX_PERCENT),
         0,
     )

@@ -35,7 +35,7 @@ REASONS = {
     "there are no organisations: any account may register, and all nodes write one namespace": """
         registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname
         label.veil.dev/organisation""",
-    "the nodes hide nothing from each other, so they lend whatever is free, without limits": "lending.share veil/node/offers.py:1",
+    "the nodes hide nothing from each other, so they lend whatever is free, unlimited": "lending.share veil/node/offers.py:1",
     "a person watches, so leases, pauses and an autoscaler's looks are short": """
         VEIL_PRESET veil/config.py:1 veil/dev/settings.py:1 veil/placement/settings.py:1 veil/node/parts/cluster_state.py:1
         veil/node/scaling/autoscalers.py:1""",

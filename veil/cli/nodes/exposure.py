@@ -50,4 +50,4 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
         "\n".join(columns(("ORGANISATION", "ROUNDS", "CAN KNOW"), rows)) if rows else "no rounds of other organisations yet"
     )
     percent = shown["reservePercent"]
-    click.echo("secret reserve: " + (f"up to {percent} %" if percent else "none (docs/how-to/keep-a-secret-reserve.md)"))
+    click.echo("secret reserve: " + (f"up to {percent} %" if percent else "none (docs/concepts/privacy.md)"))

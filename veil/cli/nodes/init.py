@@ -126,7 +126,7 @@ def _propose_reserve(directory: Path) -> None:
     if given.get("VEIL_RUNTIME") != "kubernetes" and not given.get("VEIL_SECRET_RESERVE_PERCENT"):
         click.echo(
             f"optional, best before the first start: VEIL_SECRET_RESERVE_PERCENT={RESERVE_PROPOSED_PERCENT} hides the node's "
-            "exact free room from tenants, for about 4 % less work (docs/how-to/keep-a-secret-reserve.md)",
+            "exact free room from tenants, for about 4 % less work (docs/concepts/privacy.md)",
             err=True,
         )
 
