@@ -7,4 +7,4 @@ metadata:
 spec:
   selector: app=task
   maxSlots: 2
-  slot: {cpu: 400m, memory: 512Mi}
+  slot: {cpu: 250m, memory: 512Mi}

@@ -58,7 +58,7 @@ spec:
         - |
           until wget -qO- http://shared-site/ 2>/dev/null; do sleep 0.2; done
           while :; do wget -qO- http://shared-site/ 2>&1 || echo failed; sleep 0.1; done
-      resources: {requests: {cpu: 200m, memory: 32Mi}}
+      resources: {requests: {cpu: 100m, memory: 32Mi}}
 """
 
 
