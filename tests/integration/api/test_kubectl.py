@@ -13,6 +13,7 @@ from aiohttp import web
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from tests.doubles.calls import calls
+from tests.doubles.lending import a_guest
 from tests.waiting import until
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
@@ -791,3 +792,11 @@ async def test_a_claim_of_ones_own(served: FakeNode, kubectl: Run) -> None:
     shown = await kubectl("get", "pvc")
     assert (shown.out.splitlines()[1].split()[:3], shown.err) == (["data", "Pending", "1Gi"], "")
     assert (await kubectl("delete", "pvc", "data")).out == 'persistentvolumeclaim "data" deleted\n'
+
+
+async def test_a_lender_reads_a_guest_and_gets_no_shell(kubectl: Run, served: FakeNode) -> None:
+    served.store.put(a_guest("train", "lab", "default"))
+    served.logs.lines["train-1-0"] = [b"epoch 1\n"]
+    assert (await kubectl("logs", "train-1-0", "-c", "fit")).out == "epoch 1\n"
+    assert "veil.dev/borrower=lab" in (await kubectl("describe", "pod", "train-1-0")).out
+    assert "is a guest" in (await kubectl("exec", "train-1-0", "--", "sh")).err

@@ -63,6 +63,8 @@ class BorrowedHours:
 
     async def catch_up(self, until_ms: int) -> dict[PeerId, int]:
         """Asks each lender whose record ends earlier, and returns where each record ends then."""
+        if not self._orders.active:  # a node that has just started may not have noted its first order yet
+            await self._orders.sync()
         lenders = self._lenders()
         await self._fetch_from([lender for lender in lenders if self._record.counted_ms(lender.peer) < until_ms])
         return {lender.peer: self._record.counted_ms(lender.peer) for lender in lenders}

@@ -27,7 +27,7 @@ from veil.wire.presence import knows
 log = logging.getLogger(__name__)
 
 LENT_S, BORROWED_S, ORDERS_S, TIDY_S = 1.0, 10.0, 60.0, 3600.0
-ORDERS_REST_S = 0.2
+ORDERS_REST_S = 0.5
 SUMS_DEADLINE_S = 3 * FETCH_S
 
 PEAKS_KEPT_MS = 400 * DAY_MS

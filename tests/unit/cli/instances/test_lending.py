@@ -41,6 +41,8 @@ async def test_a_guest_is_shown_with_its_borrower_and_cannot_be_entered(lender: 
         header, row = (await lender("view", line)).out.splitlines()
         assert (header.split()[-1], row.split()[-1], "train-1-0" in row) == ("BORROWER", "lab", True)
         assert "Running" not in (await lender("admin:default", line)).out
+    for line in ("describe instance train-1-0 -n study", "why train-1-0 -n study"):
+        assert (ran := await lender("view", line)).code == 0, ran
     for line in ("exec -n study train-1-0 -- sh", "restart -n study train-1-0", "delete -n study pod train-1-0"):
         refused = await lender("cluster-admin", line)
         assert (refused.code, "veil node evict train-1-0 -n study" in refused.err) == (1, True), refused
