@@ -48,7 +48,7 @@ class Lender:
 
     def start(self) -> None:
         self.guests = GuestDisk(
-            self.directory, lambda: replace(NOTHING, disk_bytes=self.size_mib * MIB) if self.size_mib else None
+            self.directory, lambda: replace(NOTHING, disk_bytes=self.size_mib * MIB) if self.size_mib is not None else None
         )
         self.guests.unspent_bytes = 0
         self.claims, self.disk = GuestClaims(self.directory / "claims", self.guests), self.guests.disk
@@ -121,6 +121,13 @@ async def test_the_lender_gets_back_what_guests_neither_hold_nor_were_promised(l
     assert (lender.has_rows(), lender.lend(800)) == (True, 800)
     with pytest.raises(Conflict, match="no room"):
         check_size(lender.directory, 1 << 60)
+
+
+async def test_lending_nothing_frees_the_file_once_it_is_empty(lender: Lender) -> None:
+    assert (lender.lend(0), lender.has_rows()) == (512, True)
+    shutil.rmtree(lender.data.parent.resolve())
+    lender.lend(0)
+    assert not lender.disk.file.exists()
 
 
 async def test_it_stays_allocated(lender: Lender) -> None:

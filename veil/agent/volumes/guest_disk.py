@@ -16,7 +16,7 @@ from threading import RLock
 from veil.errors import Conflict, NotFound
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.fixed_disk import JOURNAL_BYTES, LEAST_BYTES, MIB, FixedDisk
-from veil.types import Figures, ObjectId
+from veil.types import NOTHING, Figures, ObjectId
 
 log = logging.getLogger(__name__)
 
@@ -48,7 +48,7 @@ def check_size(directory: Path, disk_bytes: int | None) -> str:
     disk = FixedDisk(directory / POINT)
     if disk_bytes is None:
         return "the guests' disk is freed once the guests that run on it have ended" if _holds_anything(disk) else ""
-    if size_for(disk_bytes) > (most_bytes := disk.largest_bytes()):
+    if disk_bytes and size_for(disk_bytes) > (most_bytes := disk.largest_bytes()):
         raise Conflict(
             f"a share's disk is set aside at once, and the disk of {directory} has no room for {size_for(disk_bytes) // MIB}Mi",
             hint=f"lend at most {most_bytes // MIB}Mi, or free some of it" if most_bytes >= LEAST_BYTES else "free some of it",
@@ -136,7 +136,7 @@ class GuestDisk:
                 self._measure()
                 return
             try:
-                self._follow(None if share is None else size_for(share.disk_bytes))
+                self._follow(share)
                 self._pause, problem, obstacle = 0, "", ""
             except OSError as error:
                 self._pause, self._failed_for, why = RETRY_SYNCS, share, error.strerror or str(error)
@@ -149,15 +149,15 @@ class GuestDisk:
             if self._is_usable:
                 self.obstacle = obstacle
 
-    def _follow(self, size_bytes: int | None) -> None:
-        disk = self.disk
+    def _follow(self, share: Figures | None) -> None:
+        disk, size_bytes = self.disk, None if share is None else size_for(share.disk_bytes)
         if disk.file.exists():
             if self._settled is None or not disk.is_mounted():
                 disk.mount()
-            if self._is_outgrown(size_bytes) and not _holds_anything(disk):
+            if (share == NOTHING or self._is_outgrown(size_bytes)) and not _holds_anything(disk):
                 with suppress(OSError):  # a program of the operator has it open
                     disk.remove()
-        if size_bytes is not None and not disk.file.exists():
+        if size_bytes is not None and share != NOTHING and not disk.file.exists():
             disk.make(size_bytes)
         if disk.file.exists():
             size_bytes = self._next_size(size_bytes)
