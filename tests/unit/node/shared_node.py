@@ -73,10 +73,10 @@ class TimedLinks(FakePlugins):
         super().__init__("veth{}")
         self._kernel = asyncio.Semaphore(links.AT_ONCE)
 
-    async def attach(self, *arguments: Any) -> Any:
+    async def attach(self, *arguments: Any, **named: Any) -> Any:
         async with self._kernel:
             await asyncio.sleep(STEP_S)
-            return await super().attach(*arguments)
+            return await super().attach(*arguments, **named)
 
 
 class TimedRestic:
