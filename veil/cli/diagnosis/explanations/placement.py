@@ -12,7 +12,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
         "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS.",
         "Ask the operators whether their rules permit it. If they do: Ask for less, make room, or add a node. Veil retries when "
-        "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions.",
+        "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions. "
+        "On your own node a replica gets only what you do not lend: see `veil lend`.",
     ),
     "PermissionNeeded": (
         Cause.LEAVE_NEEDED,
