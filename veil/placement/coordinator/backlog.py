@@ -74,6 +74,8 @@ class BacklogEntry:
     """Which nodes the next attempt asks, where it cannot ask all."""
     reach: RoundReach | None = None
     """How far the present attempt reaches; None before it begins."""
+    began_at_home: bool = False
+    """True if the present attempt has asked the owner's nodes first."""
     limit: RoundFailure | None = None
     """The limit that has narrowed the present attempt."""
     setting: object = None
@@ -234,7 +236,7 @@ class Backlog:
         progress = PlacementProgress(refused=group[0].progress.refused) if group[0].progress.refused else NO_PROGRESS
         for entry in group:
             entry.reach, entry.limit, entry.progress, entry.optimistic = reach, limit, progress, limit is not None
-            entry.search = RoomSearch(is_retry=entry.search.is_retry)
+            entry.search = RoomSearch(draw=entry.search.draw, is_retry=entry.search.is_retry)
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
         """Lets the next attempt begin now, and ask the nodes that members would not see left out."""

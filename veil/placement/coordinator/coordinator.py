@@ -410,17 +410,18 @@ class Coordinator:
             return self._postpone(group, reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy")
         if len(members) < parts.key_epoch.threshold:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
-        self._reaches.begin(group, found)
+        if begins := group[0].reach is None:
+            self._reaches.begin(group, found)
         plan = self._openings.plan(group, parts.key_epoch, found, self._holders(found))
-        if plan is NO_NODE_LACKS:
-            self.backlog.reset_backoff(
-                found.object_id, found.generation
-            )  # looking costs no decision, and a node may be back soon
+        if plan is NO_NODE_LACKS and group[0].limit is None:  # looking costs no round, and a node may be back soon
+            self.backlog.reset_backoff(found.object_id, found.generation)
         if isinstance(plan, RoundObstacle):
             return self._postpone(group, *plan)
         if self.queue.is_unanswered:
             return self._postpone(plan.group, reasons.QUORUM_MISSING, "committee members did not answer in time")
         if not self.queue.is_admitted:
+            if begins:
+                self._reaches.take_back(group)
             return None
         opened, sliced = self._openings.make(plan, demand)
         if not self._openings.keeps_company(plan, opened):

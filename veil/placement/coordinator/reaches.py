@@ -40,12 +40,15 @@ class Reaches:
 
     def begin(self, group: Sequence[BacklogEntry], found: Anchored) -> None:
         """Gives a reach to replicas whose attempt begins. Own nodes round in their favour, so one decision finds them full."""
-        if group[0].reach is not None:
-            return
         is_own_first = self._wants_own_first(group, found) and self._narrows(found, RoundReach.ALL, RoundReach.OWN)
         for entry in group:
             entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL
-            entry.optimistic |= is_own_first
+            entry.optimistic, entry.began_at_home = entry.optimistic or is_own_first, is_own_first
+
+    def take_back(self, group: Sequence[BacklogEntry]) -> None:
+        """Undoes :meth:`begin` while the round waits for its turn, so that replicas which are wanted meanwhile join it."""
+        for entry in group:
+            entry.reach, entry.optimistic = None, entry.optimistic and not entry.began_at_home
 
     def go_on(self, group: Sequence[BacklogEntry], found: Anchored, failed: RoundFailure) -> bool:
         """Makes ``group`` due at once with another reach, and returns True, if that may end differently."""
@@ -56,9 +59,10 @@ class Reaches:
         if reach is None or failed.reason not in LIMITS:
             return False
         narrower = next((other for other in _NARROWER[reach] if self._narrows(found, reach, other)), None)
-        if narrower is not None:
-            self._backlog.reach_anew(group, narrower, limit or failed)
-        return narrower is not None
+        if narrower is None or (group[0].began_at_home and self._within(found, narrower) == self._within(found, RoundReach.OWN)):
+            return False
+        self._backlog.reach_anew(group, narrower, limit or failed)
+        return True
 
     def _wants_own_first(self, group: Sequence[BacklogEntry], found: Anchored) -> bool:
         """False for replicas whose rules or data choose the node, and for those that waited for room: any node will do."""
@@ -69,10 +73,12 @@ class Reaches:
 
     def _narrows(self, found: Anchored, wider: RoundReach, narrower: RoundReach) -> bool:
         """True if ``narrower`` has some of the live nodes of ``wider``, and the committee knows such rounds."""
-        local, view = self.local, self.local.view
+        local = self.local
         members = [PeerId(peer) for peer in local.epoch.key_epoch.committee] if local.epoch else []
         if not all(local.peer_has(peer, compatibility.SHARES) or local.is_gone(peer) for peer in members):
             return False
-        before = eligible(view, found.envelope) - beyond(view, found.object_id, wider)
-        after = before - beyond(view, found.object_id, narrower)
-        return after != before and not all(map(local.is_gone, after))
+        after = self._within(found, narrower)
+        return after != self._within(found, wider) and not all(map(local.is_gone, after))
+
+    def _within(self, found: Anchored, reach: RoundReach) -> set[PeerId]:
+        return eligible(self.local.view, found.envelope) - beyond(self.local.view, found.object_id, reach)

@@ -11,7 +11,7 @@ from operator import gt
 from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.rules.rooms import Room
-from veil.types import SHARDS, Figures, PeerId, Shard
+from veil.types import NOTHING, SHARDS, Figures, PeerId, Shard
 from veil.wire.placement.waiting import TryAgain
 
 
@@ -43,8 +43,10 @@ class RoomNews:
 
     def _look_at_node(self) -> None:
         room, terms = self._room(), self.local.traits.terms()
-        is_open = self.local.epoch is not None and self._can_answer() and not room.closed and not self.local.cut_off()
-        before, self._size = self._size, room.total if is_open else None
+        is_closed = room.closed and self.local.traits.share() is None  # beside a closed share, the owner's work may wait for it
+        is_open = self.local.epoch is not None and self._can_answer() and not is_closed and not self.local.cut_off()
+        size = NOTHING if room.closed else room.total
+        before, self._size = self._size, size if is_open else None
         if terms != self._terms:
             self._terms, before = terms, None
         if self._size is not None and (before is None or any(map(gt, astuple(self._size), astuple(before)))):
