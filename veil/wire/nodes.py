@@ -64,7 +64,7 @@ def node_info_form(info: NodeInfo, *, extensible: bool) -> Message:
         return node_info_form(without_architecture(info), extensible=extensible)  # what the operator asked for comes first
     if not extensible:
         with for_older_nodes():
-            return _released_node_info(info)
+            return _released_node_info(replace(info, offers=replace(info.offers, share=False)))  # ``ask_freely`` stands for it
     if _signed_bytes(info) > INFO_MAX_BYTES:
         with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
             return _released_node_info(info)

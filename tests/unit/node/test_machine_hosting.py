@@ -75,3 +75,10 @@ async def test_the_limits_are_set_again_when_the_share_changes_or_a_notice_ends(
         await follow()
     calls = [(call.args[1] and call.args[1].memory_bytes, call.kwargs["notice"]) for call in runtime.limit.await_args_list]
     assert calls == [(1 << 28, True), (1 << 28, False), (None, False)]
+
+
+def test_guests_are_offered_no_more_than_the_settings_give_the_node(tmp_path: Path) -> None:
+    hosting = hosting_in(tmp_path, Mock(ContainerdRuntime), capacity_share=0.1)
+    size = hosting.capacity.total()
+    hosting._base.lending.share = size + size
+    assert (hosting.lent().size.cpu_milli, hosting.lent().size.memory_bytes) == (size.cpu_milli, size.memory_bytes)

@@ -217,6 +217,11 @@ def test_a_released_node_keeps_exactly_the_labels_that_were_vouched_for(labels: 
     assert decode(encode(decode(encode(form), NodeInfo)), NodeInfo).all_labels == labels
 
 
+def test_a_node_with_a_share_can_publish_in_a_cluster_without_a_least_version() -> None:
+    form = node_info_form(replace(INFO, offers=replace(OFFERS, share=True)), extensible=False)
+    assert decode(encode(form), NodeInfo).offers == OFFERS
+
+
 def test_a_node_has_sixteen_labels_beside_all_that_it_offers() -> None:
     offers = replace(OFFERS, ports=tuple((port, port + 1) for port in range(30000, 30064, 2)))
     info = replace(INFO, labels={f"label-{number}": "value" for number in range(16)}, offers=offers)

@@ -172,13 +172,17 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     from veil.channel.contract import check_channel
     from veil.errors import ConfigInvalid
     from veil.types import Address
+    from veil.wire.forms import least_version_hint
     from veil.wire.policy import changed, read_policy, write_policy
 
     if not changes:
         raise ConfigInvalid("nothing to change", hint="give at least one option: see `veil policy set --help`")
     async with registry_read(directory, None) as (_, projection):
         before = read_policy(projection.announced_policy())
-        warn_of_notice(projection, content := write_policy(wanted := changed(before, changes)))
+        warn_of_notice(projection, content := write_policy(changed(before, changes)))
+    wanted = read_policy(content)
+    if changes.get("own_nodes_first") and not wanted.own_nodes_first:
+        raise ConfigInvalid("the policy allows nodes that cannot read --own-nodes-first", hint=least_version_hint())
     for warning in lowering_warnings(before.least_version, wanted.least_version):
         click.echo(f"warning: {warning}", err=True)
     async with registry(directory, keystore) as chain:

@@ -3,6 +3,8 @@
 import asyncio
 import logging
 from collections.abc import Callable
+from dataclasses import replace
+from functools import cached_property
 
 from msgspec import structs
 
@@ -157,12 +159,17 @@ class MachineHosting:
         offers = structs.replace(self._offers, datasets=self._datasets.offers(self._base.chain.cluster))
         return offers if self._base.lending.share is None else structs.replace(offers, share=True, ask_freely=True)
 
+    @cached_property
+    def _size(self) -> Figures:
+        """The settings or the machine may have shrunk since the operator chose the share."""
+        return self.capacity.total()
+
     def lent(self) -> LentShare | None:
         if (share := self._base.lending.share) is None:
             return None
         disk = self.agent.guest_disk_use
         return LentShare(
-            size=share,
+            size=share.at_most(replace(self._size, disk_bytes=share.disk_bytes, gpu_count=share.gpu_count)),
             disk_taken_bytes=disk.unpromised_bytes,
             kept_bytes=disk.kept_bytes,
             is_disk_short=disk.is_short,
