@@ -8,7 +8,7 @@ import json
 import tempfile
 from collections.abc import Sequence
 from contextlib import closing
-from itertools import count
+from itertools import count, cycle
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock, patch
 from uuid import UUID
@@ -16,9 +16,11 @@ from uuid import UUID
 from msgspec import inspect
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
+from tests.doubles.lending import SampleUsage
 from tests.unit.node.placed import FakePlaced, binding, guests_in
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
+from tests.unit.surface.lending import TERMS, reports
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.examples import example
 from veil.cli.output import without_notes
@@ -41,6 +43,7 @@ from veil.placement.audit import CheckState, Evidence, Report, Result
 from veil.rollout.status import workload_status
 from veil.signin.sign_ins import SignIns
 from veil.store.journal import Journal
+from veil.store.journal.usage import BORROWED, LENT
 from veil.store.rows import NodeRow
 from veil.types import Generation, Obj, SystemClock, SystemRandom
 from veil.wire.codec import encode
@@ -80,6 +83,10 @@ async def _served(directory: Path) -> Entries:
     world = await _world(_exposure(directory))
     node = FakeNode(directory)
     node.give(use=_Use(), sign_ins=SignIns(OidcSettings(), directory, SystemClock(), SystemRandom()))
+    node.give(
+        usage=SampleUsage((LENT, "lab"), (BORROWED, "lab")),
+        lending=Mock(show=AsyncMock(side_effect=cycle(await reports(directory)))),
+    )
     await node.start()
     try:
         for kind in ("Namespace", "Node", "Workload", "Instance", "Placement", "Event", "ClusterPolicy"):
@@ -243,7 +250,7 @@ def _asked(directory: Path, socket: Path) -> Entries:
     found |= fields("veil diff", printed(*config, "diff", "-f", str(manifest), "-o", "json")[1])
     for words in (("gitops", "get"), ("gitops", "diff", a_gitsource()["metadata"]["name"]), ("top",), ("node", "exposure")):
         found |= fields(" ".join(["veil", *words[:2]]), printed(*config, *words, "-o", "json")[1])
-    for words in (("why", "workload/hello"), ("doctor",), ("audit", PLACEMENT)):
+    for words in (("why", "workload/hello"), ("doctor",), ("audit", PLACEMENT), ("usage",), *[("lend",)] * len(TERMS)):
         found = merged(found, fields(f"veil {words[0]}", printed(*config, *words, "-o", "json")[1]))
     found |= fields("veil audit --transcript", printed(*config, "audit", PLACEMENT, "--transcript")[1])
     _, token = printed(*config, "token", "create", "--role", "view", "-o", "json")

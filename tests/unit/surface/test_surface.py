@@ -29,9 +29,11 @@ def as_released() -> Entries:
 def test_what_was_released_is_there_and_means_the_same(topic: str) -> None:
     released = {name: entry for name, entry in promised(RELEASED).items() if name.topic == topic}
     assert released
-    found = list(breaks(released, TOPICS[topic]()))
+    found = list(breaks(released, present := TOPICS[topic]()))
     if found:
         pytest.fail("\n".join([*found, TODO]), pytrace=False)
+    if topic == "json":
+        assert unseen(TOPICS["commands"]() | present) == [], "the next release could not list what these print"
 
 
 def test_manifests_with_every_released_field_are_taken() -> None:

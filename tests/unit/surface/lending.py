@@ -1,0 +1,32 @@
+"""What a node answers to `veil lend`: with every term and a guest under notice, and as a Kubernetes member without any."""
+
+from pathlib import Path
+from unittest.mock import Mock, patch
+
+from tests.unit.node.placed import binding, guests_in
+from veil.lending.notices import GuestNotice, NoticeCause
+from veil.lending.shares import LendableMachine
+from veil.lending.terms import WHATEVER_IS_FREE, Terms
+from veil.node.lending.desk import LendingDesk
+from veil.types import Figures, Obj, SystemClock
+
+SIZE = Figures(cpu_milli=1000, memory_bytes=1 << 30, disk_bytes=1 << 30, gpu_count=1)
+LAB = frozenset({"lab"})
+TERMS = {
+    "containerd": Terms(share=SIZE, borrowers=LAB, data_keepers=LAB, quotas={"lab": SIZE}, longest_stay_s=3600),
+    "kubernetes": WHATEVER_IS_FREE,
+}
+
+
+async def reports(directory: Path) -> list[Obj]:
+    guests, answers = guests_in(directory, SystemClock()), []
+    guests.book.notices[binding(0).key.text] = GuestNotice(NoticeCause.NOT_LENT, 1_700_000_000)
+    viewpoint, reclaiming = Mock(peer=bytes(32)), Mock(unfinished=lambda: [binding(0)], figures=lambda _: SIZE)
+    viewpoint.name = lambda: "node-1"
+    with patch("veil.node.lending.desk.lendable_machine", return_value=LendableMachine(size=SIZE, most=SIZE, spare_disk_bytes=0)):
+        for runtime, terms in TERMS.items():
+            guests.lending.change(terms)
+            answers.append(
+                await LendingDesk(Mock(runtime=runtime, owners=()), viewpoint, guests, reclaiming, lambda: True).show()
+            )
+    return answers
