@@ -67,6 +67,7 @@ class Founders:
         for one in self.organisations.operators:
             own = {"VEIL_DIR": str(one.machine.node_directory), "ADDRESS": one.machine.cable.wire.address}
             own["VEIL_CAPACITY_SHARE"] = "1"  # each has room for the workloads of all
+            own["VEIL_CAPACITY_DISK_GIB"] = "4"  # or a machine with a containerd of its own sets half of the host's disk aside
             one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
 
     def types(self, one: Operator, heading: str, answers: str = "", **known: str) -> Terminal:

@@ -33,3 +33,8 @@ class Operator(Reader):
         assert node is not None, "it has ended by itself"
         node.send(signal.SIGTERM)
         await asyncio.wait_for(node.wait_gone(), NODE_ENDS_S)
+
+    async def frees_guest_disk(self) -> None:
+        """Does what the manual says after the node has left and ended."""
+        typed = await self.types('umount "$VEIL_DIR/share" && rm "$VEIL_DIR/share.img"')
+        assert typed.code == 0, typed.err

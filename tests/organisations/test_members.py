@@ -31,4 +31,5 @@ async def _come_and_go(organisations: Organisations) -> None:
     await organisations.until(seen_by_b, lambda said: said.count("Active") == 3, "each sees all three")
     assert "Leaving" in await c.follow(UPKEEP, "Leave the cluster")
     await c.ends_node()
+    await c.frees_guest_disk()
     assert not left_behind(c.home, besides=c.machine.containerd.process)

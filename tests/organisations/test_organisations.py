@@ -143,6 +143,7 @@ class Story(Organisations):
         await c.follow(UPKEEP, "Leave the cluster", timeout_s=900)
         await self.runs_on(a, b, d)
         await c.ends_node()
+        await c.frees_guest_disk()
         assert not left_behind(c.home, besides=c.machine.containerd.process), "a node that has left runs something"
 
     async def upgrading(self) -> None:

@@ -407,9 +407,10 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
     for node in nodes:
         status, labels = node.get("status") or {}, node["metadata"].get("labels") or {}
         matches = status.get("phase") == "Active" and selects_node(placement, labels)
-        if matches and status.get("operator") != owner and shown < NAMED_MAX:
+        if matches and status.get("operator") != owner and labels.get(LEAVE_LABEL) != GIVEN and shown < NAMED_MAX:
             shown += 1
             yield f"{node['metadata']['name']} is operated by {status.get('organisationName') or status.get('operator')}"
+    yield "a node with a share (`veil lend 50%`) needs no permission, and hides its load"
     yield f"an operator permits it with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, or for all with {LEAVE_LABEL}={GIVEN}"
     yield f"an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY {owner}"
 

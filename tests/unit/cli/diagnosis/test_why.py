@@ -331,11 +331,13 @@ def test_nodes_that_nobody_vouches_for_are_named() -> None:
 
 def test_who_gives_leave_to_ask_few_nodes_is_named() -> None:
     nodes = [a_node("n1", labels={"disk": "ssd"}), a_node("n2", labels={"disk": "ssd"}), a_node("n3")]
+    nodes.append(a_node("lender", labels={"disk": "ssd", "veil.dev/ask-freely": "yes"}))
     for node in nodes:
         node["status"]["operator"] = f"0x{node['metadata']['name']}"
     first, *rest = leave_notes({"nodeSelector": {"disk": "ssd"}}, "0xn1", nodes)
     assert first == "n2 is operated by 0xn2"
     assert rest == [
+        "a node with a share (`veil lend 50%`) needs no permission, and hides its load",
         "an operator permits it with VEIL_NODE_LABELS=veil.dev/ask-freely.0xn1=yes, or for all with veil.dev/ask-freely=yes",
         "an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY 0xn1",
     ]
