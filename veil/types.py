@@ -8,7 +8,7 @@ import hashlib
 import os
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple, NewType, Protocol, TypedDict
 
@@ -145,6 +145,10 @@ class Figures:
             gpu_count=max(0, self.gpu_count - other.gpu_count),
         )
 
+    def fits(self, room: "Figures") -> bool:
+        """True if ``room`` has at least as much of each resource."""
+        return self.without(room) == NOTHING
+
     def at_most(self, other: "Figures") -> "Figures":
         """Returns the smaller figure of each resource."""
         return self.without(self.without(other))
@@ -159,6 +163,11 @@ class Figures:
 
 
 NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
+
+
+def together(figures: Iterable[Figures]) -> Figures:
+    """Returns the sum of each resource."""
+    return sum(figures, NOTHING)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,6 @@ import pytest
 
 from tests.kubernetes.given import GivenNamespace, eventually, give_namespace
 from tests.kubernetes.rendered import rendered
-from veil.agent.machine.promises import NOTHING
 from veil.client.mirror import Mirror
 from veil.config import KubernetesSettings
 from veil.errors import Forbidden
@@ -17,11 +16,10 @@ from veil.kube_rules.quantity import parse_cpu
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.marks import OWNER_NAME, instance_annotations, instance_labels
 from veil.pods.namespace import KubernetesNamespace
-from veil.pods.room.amounts import together
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import PERIOD_S, PlaceholderKeeper
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Figures, Generation, Obj, ObjectId, ReplicaKey, SystemClock
+from veil.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey, SystemClock, together
 
 GPU = "example.com/gpu"
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE, gpu_resource=GPU)

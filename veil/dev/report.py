@@ -21,13 +21,11 @@ from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads.difference import DIFFERENCE_BYTES
 from veil.mesh.blobs import BlobStore
 from veil.terminal import BoxedTable, StyledText, TerminalWriter
-from veil.types import Digest, Figures
+from veil.types import NOTHING, Digest
 from veil.wire.codec import decode
 from veil.wire.dealers import decode_epoch
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, object_id
-
-ZERO = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
 
 async def report(layout: Layout, namespace: str, name: str) -> None:
@@ -119,7 +117,7 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
         else:
             table.add_row(what, "sealed", "", "")
     key = PublicKeyEncryptor(blobs.read(Digest(epoch.public_key)), blobs.read(Digest(epoch.encoding)))
-    free_bytes = DIFFERENCE_BYTES if key.uses_pads else len(key.telemetry(ZERO, 0.0))
+    free_bytes = DIFFERENCE_BYTES if key.uses_pads else len(key.telemetry(NOTHING, 0.0))
     table.add_row("what a node has free", "ciphertext", f"{free_bytes:,} B", "new in each round")
     return table
 

@@ -35,7 +35,7 @@ import numpy.typing as npt
 from veil.errors import CiphertextInvalid, LimitExceeded
 from veil.fhe.levels import FINER_LEVELS, FINEST_LEVELS, SCALES, Scale
 from veil.fhe.sizes import GIB, round_sizes
-from veil.types import Digest, Figures
+from veil.types import NOTHING, Digest, Figures
 
 Table = npt.NDArray[np.uint8]
 
@@ -182,7 +182,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     def padding(self) -> Table:
         """Returns the table of an empty place: infeasible whatever is asked, even nothing."""
-        return self.table(Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0), SCORE_MAX)
+        return self.table(NOTHING, SCORE_MAX)
 
     def slots(self, demand: Figures) -> tuple[int, ...]:
         """Returns the slots that a demand selects: of level, cpu, memory and, where there are further resources, those.

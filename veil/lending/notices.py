@@ -11,10 +11,9 @@ from enum import StrEnum
 from msgspec import Struct
 
 from veil.lending.hours import closes_at_s
-from veil.lending.shares import added
 from veil.lending.stays import Stay, stay_notice_s
 from veil.lending.terms import Terms
-from veil.types import NOTHING, Figures
+from veil.types import NOTHING, Figures, together
 
 LATE_S = 5
 """A notice of a foreseen end may come this much too late without moving that end."""
@@ -136,7 +135,7 @@ def _overflow(room: Figures, places: Sequence[GuestPlace], before: Mapping[str, 
 
     Room that is passing causes no notice, and ends none either: otherwise each rollout of a neighbour would restart the deadline.
     """
-    passing, names = added(place.figures for place in places if place.is_passing), []
+    passing, names = together(place.figures for place in places if place.is_passing), []
     for place in places:
         if place.is_passing:
             continue

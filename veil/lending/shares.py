@@ -4,7 +4,7 @@ A percentage becomes a fixed figure at once. It refers to the machine's size, so
 """
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from fractions import Fraction
 
@@ -166,8 +166,3 @@ def share_text(share: Figures | None) -> str:
 def rounded(figures: Figures) -> Figures:
     """Returns the figures with sizes in whole MiB."""
     return Figures(**_parts(Fraction(1), figures, figures))
-
-
-def added(amounts: Iterable[Figures]) -> Figures:
-    """Returns the sum of each resource."""
-    return sum(amounts, NOTHING)

@@ -15,7 +15,6 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.agent.machine.promises import NOTHING
 from veil.agent.volumes import guest_claims
 from veil.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
 from veil.agent.volumes.guest_claims import GuestClaims
@@ -26,6 +25,7 @@ from veil.runtime.machine import fixed_disk
 from veil.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
 from veil.runtime.machine.mounts import mount_tmpfs, unmount_below
 from veil.runtime.machine.trees import sync_disk
+from veil.types import NOTHING
 
 pytestmark = [
     pytest.mark.runtime,

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import psutil
 
-from veil.agent.machine.promises import NOTHING, PromisedCapacity
-from veil.types import Clock, Figures
+from veil.agent.machine.promises import PromisedCapacity
+from veil.types import NOTHING, Clock, Figures
 
 SYSTEM_RESERVE = Figures(cpu_milli=100, memory_bytes=256 << 20, disk_bytes=1 << 30, gpu_count=0)
 """What the machine keeps for itself. The memory of the node's own processes comes on top, as it is measured."""

@@ -6,11 +6,9 @@ ends by itself; one whose leaf is appended stays until its Instance is gone.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 
 from veil.types import Clock, Figures, ReplicaKey
-
-NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
 EXPIRED_MAX = 1000
 """How many expired promises are remembered, in case one is confirmed late."""
@@ -78,7 +76,7 @@ class PromisedCapacity(ABC):
         self._expired.pop(key, None)
         before = self._promises.pop(key, None)
         free = self.free().without(withheld)
-        if self.full or any(getattr(figures, field.name) > getattr(free, field.name) for field in fields(Figures)):
+        if self.full or not figures.fits(free):
             if before is not None:
                 self._promises[key] = before
             return False

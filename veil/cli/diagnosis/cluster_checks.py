@@ -6,7 +6,6 @@ The node's operator reads the results, so they may have Kubernetes' own words.
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from veil.agent.machine.promises import NOTHING
 from veil.agent.plan.addresses import LOOPBACK
 from veil.cli.diagnosis.node_checks import ADVICE, CheckResult, Level
 from veil.client.kubeconfig import KubeConfig
@@ -24,7 +23,7 @@ from veil.pods.room.keeper import NO_QUOTA
 from veil.pods.room.placeholder import placeholder_pod
 from veil.pods.room.plan import size_of
 from veil.pods.room.quotas import GivenQuota, given_quota
-from veil.types import Figures, Obj
+from veil.types import NOTHING, Figures, Obj
 from veil.wire.needs import ContainerResources
 
 ANSWER_S = 30.0

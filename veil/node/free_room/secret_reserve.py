@@ -18,10 +18,9 @@ from pathlib import Path
 
 import msgspec
 
-from veil.agent.machine.promises import NOTHING
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid
-from veil.types import Figures, Secret
+from veil.types import NOTHING, Figures, Secret
 
 log = logging.getLogger(__name__)
 

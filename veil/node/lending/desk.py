@@ -9,7 +9,7 @@ from veil.errors import NodeUnavailable
 from veil.lending.changes import TermsChange, changed_terms
 from veil.lending.hours import hours_text, outlast
 from veil.lending.notices import WORDS
-from veil.lending.shares import LendableMachine, added, amounts_of, check_room
+from veil.lending.shares import LendableMachine, amounts_of, check_room
 from veil.lending.terms import Terms
 from veil.node.guests import Guests
 from veil.node.lending.machine import check_disk, check_runtime, lendable_machine
@@ -18,7 +18,7 @@ from veil.node.parts.viewpoint import Viewpoint
 from veil.placement.promises import organisation_in
 from veil.rollout.names import instance_name
 from veil.store.journal import Binding
-from veil.types import NOTHING, Obj, rfc3339
+from veil.types import NOTHING, Obj, rfc3339, together
 
 OWN_MEMORY_BYTES = 1 << 30
 
@@ -55,7 +55,7 @@ class LendingDesk:
         if terms.share is not None:
             own = [binding for binding in self._reclaiming.unfinished() if self._guests.owns(binding.object_id)]
             check_room(
-                terms.share, machine, owner_holds=added(map(self._reclaiming.figures, own)), present=before.share or NOTHING
+                terms.share, machine, owner_holds=together(map(self._reclaiming.figures, own)), present=before.share or NOTHING
             )
         of_disk = check_disk(self._settings, terms.share) if terms.share != before.share else ""
         self._guests.lending.change(terms)
@@ -84,7 +84,7 @@ class LendingDesk:
             "node": self._viewpoint.name() or self._settings.name,
             "machine": None if self._settings.runtime == "kubernetes" else amounts_of(machine.size),
             "share": None if terms.share is None else amounts_of(terms.share),
-            "held": amounts_of(added(map(self._reclaiming.figures, bindings))),
+            "held": amounts_of(together(map(self._reclaiming.figures, bindings))),
             "to": None if terms.borrowers is None else sorted(map(guests.name_of, terms.borrowers)),
             "data": None if terms.data_keepers is None else sorted(map(guests.name_of, terms.data_keepers)),
             "hours": hours_text(terms.hours),
@@ -107,7 +107,7 @@ class LendingDesk:
             "mayKeepData": terms.lends_to(organisation) and terms.keeps_data_of(organisation),
             "quota": None if quota is None else amounts_of(quota),
             "instances": len(bindings),
-            "held": amounts_of(added(map(self._reclaiming.figures, bindings))),
+            "held": amounts_of(together(map(self._reclaiming.figures, bindings))),
         }
 
     def _notice(self, binding: Binding) -> Obj:

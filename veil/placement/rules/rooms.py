@@ -12,7 +12,7 @@ from veil.placement.ports import CapacityPort
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.policies import OWNER, LentShare
 from veil.placement.rules.reach import has_share
-from veil.types import NOTHING, Figures, NamespaceId, ObjectId, ReplicaKey, namespace_of
+from veil.types import NOTHING, Figures, NamespaceId, ObjectId, ReplicaKey, namespace_of, together
 from veil.wire.steering import is_at
 
 
@@ -71,14 +71,14 @@ class Rooms:
         """Promises ``figures`` to a replica for ``ttl_s``. False if its room does not have them."""
         share, room = self.local.traits.share(), self.of(key.object_id, besides=key)
         quota = self._quota_left(self._borrower(key.object_id), key)
-        if room.closed or (quota is not None and not _fits(figures, quota)):
+        if room.closed or (quota is not None and not figures.fits(quota)):
             return False
         if share is None:
             return self._capacity.reserve(key, figures, ttl_s, self.local.traits.withheld(key.object_id))
         if self.is_private(key.object_id):
             has_turn = not room.full or key in self._capacity.promised()
             return has_turn and self._capacity.reserve(key, figures, ttl_s, _unused(share, self._held()))
-        if room.full or not _fits(figures, room.free):
+        if room.full or not figures.fits(room.free):
             return False
         self._capacity.restore(key, figures, ttl_s)
         return True
@@ -118,7 +118,7 @@ class Rooms:
     def _quota_left(self, borrower: str, besides: ReplicaKey | None) -> Figures | None:
         if (quota := self.local.traits.quota_of(borrower)) is None:
             return None
-        return quota.without(sum((figures for holder, figures in self._held(besides) if holder == borrower), NOTHING))
+        return quota.without(together(figures for holder, figures in self._held(besides) if holder == borrower))
 
     def _held(self, besides: ReplicaKey | None = None) -> _Held:
         promised = self._capacity.promised()
@@ -133,11 +133,7 @@ class Rooms:
 
 
 def _unused(share: LentShare, held: _Held) -> Figures:
-    return share.size.without(sum((figures for holder, figures in held if holder != OWNER), NOTHING))
-
-
-def _fits(figures: Figures, free: Figures) -> bool:
-    return figures.without(free) == NOTHING
+    return share.size.without(together(figures for holder, figures in held if holder != OWNER))
 
 
 def _closed(room: Room) -> Room:

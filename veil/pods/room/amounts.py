@@ -1,12 +1,11 @@
 """Reads Kubernetes' quantities as figures, and calculates with them."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 
-from veil.agent.machine.promises import NOTHING
 from veil.errors import InvalidInput
 from veil.kube_rules.quantity import QUANTITY_MAX, parse_cpu
-from veil.types import Figures, Obj
+from veil.types import NOTHING, Figures, Obj, together
 
 
 def resource_names(gpu_resource: str) -> dict[str, str]:
@@ -34,17 +33,13 @@ def each(combine: Callable[..., int], *figures: Figures) -> Figures:
     )
 
 
-def together(figures: Iterable[Figures]) -> Figures:
-    return each(lambda *values: sum(values), NOTHING, *figures)
-
-
 def less(whole: Figures, part: Figures) -> Figures:
     """Returns ``whole`` without ``part``, and 0 where that is more."""
     return whole.without(part)
 
 
 def fits(part: Figures, whole: Figures) -> bool:
-    return less(part, whole) == NOTHING
+    return part.fits(whole)
 
 
 def requests_of(spec: Obj, gpu_resource: str) -> Figures:

@@ -2,11 +2,11 @@
 
 from collections.abc import Callable
 
-from veil.agent.machine.promises import NOTHING, PromisedCapacity
+from veil.agent.machine.promises import PromisedCapacity
 from veil.client.mirror import Mirror
 from veil.config import KubernetesSettings
 from veil.pods.room.survey import RoomSurvey, RoomUse, survey
-from veil.types import Clock, Figures
+from veil.types import NOTHING, Clock, Figures
 
 
 class HeldCapacity(PromisedCapacity):

@@ -4,10 +4,9 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import astuple, dataclass, replace
 
-from veil.agent.machine.promises import NOTHING
-from veil.pods.room.amounts import each, fits, less, together
+from veil.pods.room.amounts import each, fits, less
 from veil.pods.room.survey import PlaceholderPod, PlaceholderState
-from veil.types import Figures
+from veil.types import NOTHING, Figures, together
 
 PLACEHOLDERS_MAX = 32
 """Each placeholder takes an address and one of its machine's 110 places for pods."""

@@ -18,10 +18,9 @@ from veil.agent.machine.pressure import (
     pressures,
     read_machine,
 )
-from veil.agent.machine.promises import NOTHING
 from veil.errors import ContainerFailed, RuntimeUnavailable
 from veil.runtime.ports import DiskSpace
-from veil.types import Figures
+from veil.types import NOTHING, Figures
 
 GIB = 1 << 30
 

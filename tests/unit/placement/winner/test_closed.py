@@ -10,12 +10,10 @@ from tests.unit.placement.simulator.table import NODE
 from tests.unit.placement.winner.winning_node import Winner
 from veil.placement import reasons
 from veil.placement.rules.policies import NEVER
-from veil.types import Figures, RoundId
+from veil.types import NOTHING, Figures, RoundId
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import MEMORY_DEFAULT_BYTES, Resources
 from veil.wire.placement.rounds import Accept, Decline
-
-NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
 
 @pytest.fixture

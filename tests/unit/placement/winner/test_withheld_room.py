@@ -9,9 +9,8 @@ from tests.unit.placement.simulator.doubles import Workload
 from tests.unit.placement.simulator.table import GIB, NODE, SMALL
 from tests.unit.placement.winner.winning_node import Winner
 from veil.agent.machine.capacity import CapacityLimits, MeasuredCapacity
-from veil.agent.machine.promises import NOTHING
 from veil.placement.rules.policies import Traits
-from veil.types import RoundId
+from veil.types import NOTHING, RoundId
 
 
 def answers(table, *, load=NOTHING, reserve=NOTHING):

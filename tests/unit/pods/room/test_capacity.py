@@ -9,7 +9,6 @@ import pytest
 
 from tests.doubles.clocks import LoopClock
 from tests.unit.pods.stored_namespace import StoredNamespace
-from veil.agent.machine.promises import NOTHING
 from veil.client.mirror import RETRY_MAX_S, Mirror
 from veil.config import KubernetesSettings
 from veil.errors import Forbidden
@@ -19,7 +18,7 @@ from veil.pods.room import keeper
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import ENDED_PAUSE_S, PERIOD_S, TROUBLE_S, UNSCHEDULABLE_S, PlaceholderKeeper
 from veil.pods.room.quotas import DISK_ANNOTATION
-from veil.types import Figures, Generation, Obj, ObjectId, ReplicaKey
+from veil.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey
 
 pytestmark = pytest.mark.looptime
 
