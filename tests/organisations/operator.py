@@ -36,5 +36,5 @@ class Operator(Reader):
 
     async def frees_guest_disk(self) -> None:
         """Does what the manual says after the node has left and ended."""
-        typed = await self.types('umount "$VEIL_DIR/share" && rm "$VEIL_DIR/share.img"')
+        typed = await self.types('if [ -e "$VEIL_DIR/share.img" ]; then umount "$VEIL_DIR/share" && rm "$VEIL_DIR/share.img"; fi')
         assert typed.code == 0, typed.err

@@ -23,6 +23,14 @@ INSTANCES_MAX = 16
 ACCOUNTS = {namespace_id(f"team-{number}"): f"operator-{number}" for number in range(32)}
 """The namespace ``team-N`` belongs to the operator of node N."""
 
+NO_SHARES = (None,) * 3
+AS_BEFORE = {"own_first": False}
+
+
+def use_up_allowance(world, replicas=8):
+    for node in world.nodes:
+        node.journal.asked.taken = [None] * replicas
+
 
 @dataclass
 class Machine:

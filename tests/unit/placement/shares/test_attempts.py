@@ -4,8 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.placement.shares.lending_world import HALF, MACHINE, LendingWorld
-from tests.unit.placement.shares.test_reach import AS_BEFORE, NO_SHARES, use_up_allowance
+from tests.unit.placement.shares.lending_world import AS_BEFORE, HALF, MACHINE, NO_SHARES, LendingWorld, use_up_allowance
 from tests.unit.placement.simulator.nodes import SETTINGS
 from veil.placement import reasons
 from veil.placement.coordinator.backlog import BacklogEntry

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.placement.shares.lending_world import HALF, MACHINE, LendingWorld
+from tests.unit.placement.shares.lending_world import AS_BEFORE, HALF, MACHINE, NO_SHARES, LendingWorld, use_up_allowance
 from tests.unit.placement.simulator.nodes import SETTINGS, SMALL
 from veil.placement import reasons
 from veil.placement.committee import allowance
@@ -14,14 +14,6 @@ from veil.wire.placement.rounds import Withheld
 from veil.wire.placement.waiting import RoomFor, TryAgain
 
 pytestmark = pytest.mark.simulation(in_ci=True)
-
-NO_SHARES = (None,) * 3
-AS_BEFORE = {"own_first": False}
-
-
-def use_up_allowance(world, replicas=8):
-    for node in world.nodes:
-        node.journal.asked.taken = [None] * replicas
 
 
 @pytest.mark.parametrize("sealed", [True, False])
