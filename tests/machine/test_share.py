@@ -19,7 +19,7 @@ ASKS = (
 )
 TOLD = {"name": "MEMORY", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory"}}}
 
-OWN_TRAFFIC = re.compile(r"/proc/(1/)?net/(dev|netstat|snmp6?|dev_snmp6/.*)|/sys/devices/virtual/net/.*/statistics/.*")
+OWN_TRAFFIC = re.compile(r"/proc/(1/)?net/(dev|netstat|rt6_stats|snmp6?|dev_snmp6/.*)|/sys/devices/virtual/net/.*/statistics/.*")
 """A new link sends a few packets by itself."""
 
 
