@@ -55,7 +55,7 @@ def assert_load_is_hidden(member: Member) -> None:
     assert_own_use(after, MEMORY_BYTES)
     sizes = {name: int(text.split()[0]) * 4096 for name, text in after.items() if name.startswith("statfs")}
     assert DISK_BYTES * 0.9 < sizes["statfs /"] == sizes["statfs /data"] == max(sizes.values()) <= DISK_BYTES
-    assert sizes["statfs /dev/null"] <= 64 << 20
+    assert sizes.get("statfs /dev/null", 0) == 0, "it is a mount only in a user namespace"
     assert after["nproc"] == "1"
 
 

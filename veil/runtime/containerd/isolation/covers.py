@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
 from veil.errors import ContainerFailed
+from veil.runtime.machine import libc
 
 _OPEN_TREE, _MOVE_MOUNT = 428, 429
 _AT_FDCWD, _AT_SYMLINK_NOFOLLOW, _AT_RECURSIVE = -100, 0x100, 0x8000
@@ -95,7 +96,8 @@ class _Tree:
         return self._own(_libc.syscall(_OPEN_TREE, directory, name, flags), name)
 
     def unmount(self, place: str) -> None:
-        _check(_libc.umount2(b"/proc/self/fd/%d/%s" % self.find(place), _MNT_DETACH | _UMOUNT_NOFOLLOW), place)
+        """It waits for the other processors, so it releases the GIL."""
+        libc.call("umount2", b"/proc/self/fd/%d/%s" % self.find(place), _MNT_DETACH | _UMOUNT_NOFOLLOW)
         self._directories = {"": self._directories[""]}
 
     def _open(self, directory: int, name: bytes, flags: int) -> int:
