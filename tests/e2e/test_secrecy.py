@@ -19,7 +19,7 @@ from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e]
 
-DEMAND_CPU_MILLI = 173
+DEMAND_CPU_MILLI = 73
 DEMAND_MEMORY_BYTES = 71_234_567
 DEMANDS = {"secret": DEMAND_MEMORY_BYTES, "other": 68_456_321, "third": 69_713_459}
 """Four given bytes are in n random ones with a chance of n / 2**32, which is 20 % in a gigabyte of keys and ciphertexts.
