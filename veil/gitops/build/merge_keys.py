@@ -2,20 +2,11 @@
 
 from typing import Any
 
+from veil.kube_rules.strategic import MERGE_KEYS
 from veil.manifest.values.located import Path
 
-MERGE_KEYS = {
-    "containers": "name",
-    "initContainers": "name",
-    "env": "name",
-    "volumes": "name",
-    "imagePullSecrets": "name",
-    "volumeMounts": "mountPath",
-    "volumeDevices": "devicePath",
-    "hostAliases": "ip",
-    "topologySpreadConstraints": "topologyKey",
-}
-"""Holds the field that tells an item from its neighbours, by the field that has the list. Ports are :func:`merge_key`'s own."""
+_REPLACED = ("schedulingGates", "resourceClaims", "conditions", "ownerReferences")
+"""The API merges these lists. Veil's own build replaces them, so that a folder gives the same objects in every release."""
 
 _BESIDE = {
     "containerPort": ("protocol", "TCP"),
@@ -29,7 +20,7 @@ def merge_key(path: Path) -> str:
     """Returns the key of the list at ``path`` of an object; empty for one that is replaced as a whole."""
     field = str(path[-1]) if path else ""
     if field != "ports":
-        return MERGE_KEYS.get(field, "")
+        return MERGE_KEYS[field][0] if field in MERGE_KEYS and field not in _REPLACED else ""
     if path == ("spec", "ports"):
         return "port"
     return "containerPort" if path[-3:-2] in (("containers",), ("initContainers",)) else ""
