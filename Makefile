@@ -24,9 +24,6 @@ setup: .setup/debian .setup/venv .setup/npm ## install what is missing (Debian p
 demo: setup ## a 3-node cluster on this machine, a workload placed under encryption, and what happened
 	@PATH="$(CURDIR)/$(BIN):$$PATH" packaging/demo --dir "$(DEV_DIR)" --runtime "$(RUNTIME)"
 
-gitops-tools: setup $(foreach name,kustomize helm sops,.setup/$(name)/bin/$(name)) ## put kustomize, helm and sops into .venv/bin (micromamba)
-	@ln -sf $(abspath $(filter .setup/%,$^)) $(BIN)/
-
 test: setup ## lint, types, the unit tests, and one real path through everything
 	@$(SUITE) quick
 

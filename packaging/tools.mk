@@ -44,7 +44,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes $(foreach one,cosign helm kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }

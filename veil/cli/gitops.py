@@ -25,6 +25,21 @@ def gitops() -> None:
     """Follow Git repositories: show, sync, suspend and resume GitSources."""
 
 
+@gitops.command(short_help="install kustomize, helm and sops")
+def install() -> None:
+    """Install the pinned kustomize, helm and sops beside Veil: 160 MB from conda-forge, by micromamba.
+
+    Run it on each home node, also after an update of Veil. Veil prefers these to those in the PATH, and needs no restart.
+    """
+    from veil.gitops.render.install import PINNED, install_pinned, pinned_path
+
+    for name, pinned in PINNED.items():
+        if not pinned_path(name).exists():
+            with progress(f"fetching {name} {pinned.version}"):
+                install_pinned(name)
+        click.echo(f"{name} {pinned.version} is installed: {pinned_path(name)}")
+
+
 @gitops.command(short_help="show the state of GitSources")
 @click.argument("names", nargs=-1, metavar="[NAME]...")
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print the whole objects in this format")

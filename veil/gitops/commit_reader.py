@@ -14,6 +14,7 @@ from veil.gitops.build.random_values import without_random
 from veil.gitops.build.units import SyncUnit
 from veil.gitops.cluster import Cluster
 from veil.gitops.editors import sent_by, syncs_as_editor
+from veil.gitops.order.stored_hooks import with_stored_hooks
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
 from veil.gitops.render.secrecy import remark_without, without_secrets
@@ -183,7 +184,7 @@ class CommitReader(Generic[R]):
         known = ReadCommit(
             commit=resolved.commit,
             reading=reading,
-            objects=dict(sorted(objects.items())),
+            objects=dict(sorted(with_stored_hooks(objects, source).items())),
             units=contents.units,
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,

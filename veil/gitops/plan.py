@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from veil.gitops.order.hooks import is_hook
+from veil.gitops.hooks import STORED_PREFIX, is_hook
 from veil.gitops.owned_fields import FROM_GIT
 from veil.gitops.owner import Identity, is_owned, owner_of
 from veil.gitops.retention import is_left_alone, why_confirmed, why_kept
@@ -195,8 +195,13 @@ def plan(facts: Facts) -> SyncPlan:
         handed_over=tuple(handed_over),
         kept=kept,
         guarded=guarded,
-        needs_word=bool(guarded) or _are_many(len(remove) + len(waiting), facts),
+        needs_word=bool(guarded) or _are_many(sum(not holds_hooks(identity) for identity in (*remove, *waiting)), facts),
     )
+
+
+def holds_hooks(identity: Identity) -> bool:
+    """True for a Secret in which a sync keeps delete hooks."""
+    return identity[0] == "Secret" and identity[2].startswith(STORED_PREFIX)
 
 
 def _left_alone(facts: Facts) -> set[Identity]:
@@ -274,6 +279,10 @@ def _are_many(removed: int, facts: Facts) -> bool:
     """
     if not removed:
         return False
-    known = sum(identity in facts.wanted or not why_kept(facts.live[identity]) for identity in _applied(facts))
+    known = sum(
+        identity in facts.wanted or not why_kept(facts.live[identity])
+        for identity in _applied(facts)
+        if not holds_hooks(identity)
+    )
     is_empty = all(wanted.is_left_out for wanted in facts.wanted.values())
     return is_empty or (removed > 1 and removed == known) or (known >= SEVERAL and removed > known * REMOVED_SHARE_MAX)

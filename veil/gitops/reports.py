@@ -89,6 +89,10 @@ class SyncReport:
         """Reports that the sync goes on later. A request for it is not handled yet."""
         await self._write({}, SyncState(False, why.reason, why.message, is_under_way=True))
 
+    async def hooks_skipped(self, message: str) -> None:
+        """Reports delete hooks that a removal did not run."""
+        await self._note("MarksIgnored", message, warning=True)
+
     async def failed(self, error: Exception) -> bool:
         """Reports a failure, with the error's class as its reason.
 

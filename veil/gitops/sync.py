@@ -28,6 +28,7 @@ from veil.gitops.cluster import Cluster, SyncApi, together
 from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as
 from veil.gitops.order.advance import SyncObstacle, SyncPass
 from veil.gitops.order.progress import suspended_objects
+from veil.gitops.order.removal import HookedRemoval
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
 from veil.gitops.render.secrecy import concealed_change, without_secrets
@@ -45,6 +46,8 @@ NEIGHBOUR_MAX_S = 10.0
 
 LOOK_MIN_S, LOOK_MAX_S, LOOK_SHARE = 1.0, 15.0, 0.2
 """A sync that waits for a step looks again after this share of the time that it has waited, within these bounds."""
+
+DELETE_HOOK_LOOK_S = 5.0
 
 
 class SyncOutcome(NamedTuple):
@@ -93,6 +96,9 @@ class Syncer(Generic[R]):
         try:
             _require_valid(source)
             again_s = await self._sync(source, report)
+        except StepWaits as why:
+            await report.waits(why)
+            again_s = DELETE_HOOK_LOOK_S
         except Exception as error:  # noqa: BLE001 - reported and logged; the source is followed on
             return SyncOutcome(done=False, retry_soon=await report.failed(error))
         return SyncOutcome(done=again_s is None, again_s=again_s)
@@ -113,13 +119,13 @@ class Syncer(Generic[R]):
     async def remove_all(self, source: Obj) -> None:
         """Removes what a deleted source has applied, but for what others describe and what needs a person's agreement.
 
-        Raises RemovalFailed, RemovalWaits.
+        Raises RemovalFailed, RemovalWaits, and for its delete hooks StepWaits and StepFailed.
         """
-        _, step = await self._plan(source, None)
+        facts, step = await self._plan(source, None)
         remove, waiting = (
             {one: uid for one, uid in part.items() if one not in step.guarded} for part in (step.remove, step.waiting)
         )
-        await self._remove(replace(step, remove=remove, waiting=waiting))
+        await self._prune(source, facts, replace(step, remove=remove, waiting=waiting), units=())
 
     async def _sync(self, source: Obj, report: SyncReport) -> float | None:
         """Returns when to look again if a step is not healthy yet."""
@@ -153,9 +159,13 @@ class Syncer(Generic[R]):
             return written
 
         if obstacle := await steps.advance(write):
-            return await self._wait(facts.uid, described, obstacle, report)
+            try:
+                return await self._wait(facts.uid, described, obstacle, report)
+            except StepFailed:
+                await steps.run_failure_hooks(obstacle.step.unit)
+                raise
         self._waiting.pop(facts.uid, None)
-        await self._remove(step)
+        await self._prune(source, facts, step, units=[unit.name for unit in described.units])
         autoscalers = await self._cluster.listed(AUTOSCALERS, source["metadata"]["namespace"]) if is_new else []
         digests = {identity: wanted.digest for identity, wanted in described.objects.items()}
         digests |= {identity: digest for identity, digest in digests_of(source).items() if identity in step.left_alone}
@@ -282,12 +292,18 @@ class Syncer(Generic[R]):
             )
         return written
 
-    async def _remove(self, step: SyncPlan) -> None:
-        gone, failed = await together(lambda one: self._cluster.remove(one, step.remove[one]), step.remove)
+    async def _remove(self, uids: Mapping[Identity, str]) -> None:
+        gone, failed = await together(lambda identity: self._cluster.remove(identity, uids[identity]), uids)
         if failed:
             raise RemovalFailed(f"{counted(len(failed))} could not be removed: {_reasons(failed)}", hint=_hint(failed))
         if left := [identity for identity, is_gone in gone.items() if not is_gone]:
             raise RemovalFailed(f"these objects are still being removed: {listed(left)}")
+
+    async def _prune(self, source: Obj, facts: Facts, step: SyncPlan, *, units: Sequence[str]) -> None:
+        removal = HookedRemoval(source, facts, step, self._cluster, units)
+        await removal.advance(self._remove)
+        for message in removal.skipped:
+            await SyncReport(self._sources, source, self._now).hooks_skipped(message)
         if step.waiting:
             raise RemovalWaits(
                 f"{listed(step.waiting)} wait to be removed: GitSource {', '.join(step.unread)} cannot be read, and may "

@@ -10,7 +10,7 @@ from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
 from veil.gitops import nested
 from veil.gitops.cluster import Cluster, together
 from veil.gitops.commit_reader import NOTHING_APPLIED
-from veil.gitops.order.hooks import is_hook
+from veil.gitops.hooks import is_hook
 from veil.gitops.owned_fields import as_applied
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject

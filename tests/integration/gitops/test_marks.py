@@ -13,6 +13,7 @@ from tests.integration.gitops.git_servers import Work
 from tests.integration.gitops.real_programs import KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.gitops.memory_commit import flux
 from veil.client.kinds import GITSOURCES, WORKLOADS
+from veil.errors import StepWaits
 from veil.gitops.cluster import Cluster, resource_of
 from veil.gitops.fetch.repositories import Repositories
 from veil.gitops.sync import Syncer
@@ -69,6 +70,36 @@ async def test_the_old_version_stays_while_a_migration_runs(site: Site) -> None:
     site.push(marked("Job", "migrate", {"argocd.argoproj.io/hook": "PreSync"}), web(2))
     assert "phase PreSync: Workload default/migrate is awaited" in await site.sync()
     assert site.replicas() == {"web": 1, "migrate": 1}
+
+
+async def test_hooks_of_a_removal_and_of_a_failure_wait_for_their_events(site: Site) -> None:
+    before, failure = {"helm.sh/hook": "pre-delete"}, {"argocd.argoproj.io/hook": "SyncFail"}
+    hooks = [marked(kind, name, marks) for kind in ("Job", "ConfigMap") for name, marks in (("dump", before), ("alarm", failure))]
+    site.push(web(1), *hooks, marked("Deployment", "sorry", failure), marked("Job", "odd", before) | {"kind": "Unknown"})
+    for _ in range(2):
+        assert "is applied" in await site.sync()
+    assert (site.replicas(), len(site.warnings()), len(site.node.store.list("ConfigMap"))) == ({"web": 1}, 2, 1)
+    assert "DriftCorrected" not in [event["reason"] for event in site.node.store.list("Event")]
+    for kind in ("ConfigMap", "Workload", "Workload"):
+        with pytest.raises(StepWaits, match=f"pre-delete: {kind} default/dump is awaited"):
+            await site.syncer.remove_all(await site.controllers.get(GITSOURCES, "shop", "default"))
+    assert site.replicas() == {"web": 1, "dump": 1}
+    dump = await site.controllers.get(WORKLOADS, "dump", "default")
+    complete = {"type": "Complete", "status": "True", "observedGeneration": dump["metadata"]["generation"]}
+    site.node.store.put(dump | {"status": {"conditions": [complete]}})
+    await site.syncer.remove_all(await site.controllers.get(GITSOURCES, "shop", "default"))
+    assert not any(site.node.store.list(kind) for kind in ("Workload", "ConfigMap", "Secret"))
+
+
+async def test_a_bare_replica_set_runs_as_a_deployment_and_a_site_may_begin_at_its_root(site: Site) -> None:
+    metadata = {"name": "web", "annotations": {"nginx.ingress.kubernetes.io/app-root": "/"}}
+    spec = {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}
+    site.push(
+        web(2) | {"kind": "ReplicaSet"},
+        {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec},
+    )
+    assert "is applied: 2 objects" in await site.sync()
+    assert (site.replicas(), "as a Deployment" in site.warnings()[0]) == ({"web": 2}, True)
 
 
 async def test_what_is_left_out_is_not_started_and_not_pruned(site: Site) -> None:
@@ -133,6 +164,24 @@ async def test_a_random_password_stays_and_a_decrypted_one_is_not_shown(site: Si
         assert texts == {"password": password, "url": f"{password}@{host}", "token": SECRET}
         shown += repr([await site.people.get(GITSOURCES, "shop", "default"), site.node.store.list("Event")])
         assert not [text for text in (KEY, *data.values(), *texts.values()) if text in shown]
+
+
+@needs_programs
+async def test_a_delete_hook_gets_the_random_password_that_is_in_use(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", PATH)
+    hook = marked("Job", "dump", {"helm.sh/hook": "pre-delete"})
+    hook["spec"]["template"]["spec"]["containers"][0]["args"] = ["{{ $password }}"]
+    site.work.text("Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}")
+    site.work.text("templates/db.yaml", f"{RANDOM}---\n{yaml.safe_dump(hook)}")
+    site.work.push()
+    for _ in range(2):
+        assert "is applied" in await site.sync()
+        source = await site.controllers.get(GITSOURCES, "shop", "default")
+        site.syncer.forget(source["metadata"]["uid"])
+    with pytest.raises(StepWaits):
+        await site.syncer.remove_all(source)
+    password = base64.b64decode(site.node.store.get("Secret", "default", "db")["spec"]["data"]["password"]).decode()
+    assert site.node.store.get("Workload", "default", "dump")["spec"]["template"]["containers"][0]["args"] == [password]
 
 
 async def test_a_variable_of_the_namespace_counts_without_a_new_commit(site: Site) -> None:

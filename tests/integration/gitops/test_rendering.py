@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 
 from bench.git_server import PASSWORD, USER
+from tests.doubles.manifests import marked
 from tests.integration.gitops.git_servers import HttpsServer, Work, workload
 from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.gitops.memory_commit import MemoryCommit, config, flux
@@ -27,6 +28,7 @@ from veil.gitops.fetch.downloads import Downloads
 from veil.gitops.fetch.refs import ResolvedRef
 from veil.gitops.fetch.rendering import BuildScope, render
 from veil.gitops.render.helm import ChartRelease
+from veil.gitops.render.install import PINNED
 from veil.gitops.render.programs import RenderPrograms
 from veil.outbound.hosts import Hosts
 from veil.types import Obj, Secret
@@ -210,10 +212,27 @@ def test_ciphertext_in_the_values_of_a_kustomizations_chart_is_refused() -> None
 
 def test_the_doctor_names_a_program_that_is_missing_or_does_not_start(tmp_path: Path) -> None:
     assert render_finding(RenderPrograms(PATH)).said == "kustomize, helm, sops: installed, and start confined"
-    assert "kubernetes-helm=" in render_finding(RenderPrograms("")).said
+    assert "veil gitops install" in render_finding(RenderPrograms("")).said
     (tmp_path / "helm").write_text("#!/bin/sh\n")  # as a version manager's wrapper
     (tmp_path / "helm").chmod(0o755)
     assert "no script" in render_finding(RenderPrograms(str(tmp_path))).todo
+
+
+def test_another_version_is_warned_of_and_an_old_one_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(PINNED, "helm", PINNED["helm"]._replace(version="9.1.0"))
+    assert "not 9.1.0" in render_finding(RenderPrograms(PATH)).said
+    monkeypatch.setitem(PINNED, "helm", PINNED["helm"]._replace(least=(9, 0)))
+    with pytest.raises(ManifestInvalid, match=r"needs helm 9.0 or later") as caught:
+        specs(chart("live", config("db", a="b")))
+    assert caught.value.retryable
+
+
+def test_a_release_can_disable_its_delete_hooks() -> None:
+    files = chart("db", json.dumps(marked("Job", "wipe", {"helm.sh/hook": "pre-delete"})))
+    for is_disabled in (False, True):
+        source = {"spec": {"chart": "db", "sourceRef": OWN}}
+        files["live/a.yaml"] = flux("HelmRelease", "db", chart=source, uninstall={"disableHooks": is_disabled})
+        assert ("wipe" in specs(files)) != is_disabled
 
 
 def test_a_release_has_values_of_a_secret_and_a_post_renderer(charts: ChartServer) -> None:

@@ -86,7 +86,7 @@ def test_the_version_needs_no_node(typed: Typed) -> None:
         ("dev stat", "`veil dev start`"),
         ("registry role grnt", "`veil registry role grant`"),
         ("up", "`veil dev up`"),
-        ("install", "`veil evaluator install` or `veil chain install`"),
+        ("install", "`veil gitops install` or `veil evaluator install` or `veil chain install`"),
     ],
 )
 def test_a_mistyped_command_gets_the_nearest_one(typed: Typed, line: str, meant: str) -> None:

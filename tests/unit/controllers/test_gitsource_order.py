@@ -1,12 +1,14 @@
 """Phases, waves, hooks and dependencies, with a new controller after each step: any home node may act next."""
 
+import base64
 from collections.abc import AsyncIterator
 
 import pytest
 
 from tests.unit.controllers.gitsource_doubles import workload
-from tests.unit.controllers.gitsource_world import World
+from tests.unit.controllers.gitsource_world import Killed, World
 from veil.gitops.build.units import SyncUnit
+from veil.gitops.editors import is_marked
 from veil.manifest.fates.marks import ARGO_HOOK, DELETE_POLICIES, HELM_HOOK, HOOK_WEIGHT, SYNC_WAVE
 from veil.manifest.withheld import WITHHELD
 from veil.types import Obj
@@ -171,3 +173,112 @@ async def test_the_status_says_why_a_hook_has_failed(world: World) -> None:
     world.api.live("migrate")["status"] = {"conditions": [{"type": "Failed", "status": "True", "reason": "NodeLost"}]}
     assert await synced(world) == "StepFailed"
     assert "has failed: NodeLost" in world.api.condition()[2]
+
+
+async def test_a_failure_hook_runs_once_for_each_failed_attempt(world: World) -> None:
+    alarm = job("alarm", {ARGO_HOOK: "SyncFail", DELETE_POLICIES[1]: "HookSucceeded"})
+    for attempts in (1, 2):
+        world.git.push(workload("web"), job("migrate", {ARGO_HOOK: "PreSync"}), alarm)
+        assert (await synced(world), world.api.workloads()) == ("StepWaits", {"migrate"})
+        for conditions in ({"migrate": "Failed"}, {}, {"alarm": "Complete"}, {}):
+            assert await synced(world, **conditions) == "StepFailed"
+        assert started(world) == ["migrate", "alarm"] * attempts
+    world.git.push(workload("web"), alarm)
+    assert (await synced(world), world.api.workloads()) == ("Applied", {"web"})
+
+
+async def test_an_overdue_step_starts_the_failure_hooks_of_the_units_above(world: World) -> None:
+    world.git.units += [SyncUnit("db", timeout_s=3, is_awaited=True)]
+    world.git.push(job("alarm", {ARGO_HOOK: "SyncFail"}), db__db=workload("db"))
+    assert (await synced(world), started(world)) == ("StepWaits", ["db"])
+    await world.pass_by(200)
+    assert started(world) == ["db", "alarm"]
+
+
+async def install_release(world: World, events: str = "pre-delete") -> None:
+    """Applies a release with a delete hook, which the next commit drops."""
+    world.git.units += [SyncUnit("db")]
+    world.git.push(workload("web"), db__db=workload("db"), db__dump=job("dump", {HELM_HOOK: events}))
+    assert await synced(world) == "Applied"
+    world.git.units = [SyncUnit()]
+
+
+def secrets(world: World) -> list[tuple[str, str, str]]:
+    return [identity for identity in world.api.objects if identity[0] == "Secret"]
+
+
+async def test_delete_hooks_run_around_the_removal_of_their_release(world: World) -> None:
+    await install_release(world, "pre-delete,post-delete")
+    assert started(world) == ["web", "db"]
+    world.git.push(workload("web"))
+    for hook, has_db in (("dump-pre-delete", True), ("dump-post-delete", False)):
+        assert (await synced(world), started(world)[-1], "db" in world.api.workloads()) == ("StepWaits", hook, has_db)
+        await synced(world, **{hook: "Complete"})
+    assert (await synced(world), len(started(world)), world.api.workloads(), secrets(world)) == ("Applied", 4, {"web"}, [])
+
+
+async def test_a_failed_delete_hook_keeps_the_objects_until_a_person_skips_it(world: World) -> None:
+    await install_release(world)
+    world.git.push(workload("web"))
+    await synced(world)
+    assert (await synced(world, dump="Failed"), "db" in world.api.workloads()) == ("StepFailed", True)
+    [secret] = secrets(world)
+    assert f"veil delete secret/{secret[2]}" in world.api.condition()[2]
+    del world.api.objects[secret]
+    assert (await synced(world), "db" in world.api.workloads()) == ("Applied", False)
+
+
+async def test_a_removal_after_a_revert_runs_the_hook_again(world: World) -> None:
+    for runs in (1, 2):
+        await install_release(world)
+        world.git.push(workload("web"))
+        assert (await synced(world), started(world).count("dump")) == ("StepWaits", runs)
+
+
+@pytest.mark.parametrize("unit", ["db", "renamed"])
+async def test_no_delete_hook_runs_while_its_objects_stay(world: World, unit: str) -> None:
+    await install_release(world)
+    world.git.units += [SyncUnit(unit)]
+    commit = world.git.push(workload("web"))
+    world.git.commits[commit][f"{unit}/db.yaml"] = workload("db")
+    assert (await synced(world), started(world), secrets(world)) == ("Applied", ["web", "db"], [])
+    assert ("MarksIgnored" in world.api.events()) == (unit == "renamed")
+
+
+async def test_a_stored_hook_stays_in_its_namespace_and_within_an_editors_rights(world: World) -> None:
+    await install_release(world)
+    data = world.api.objects[secrets(world)[0]]["spec"]["data"]
+    for key in data.keys() - {"unit"}:
+        data[key] = base64.b64encode(base64.b64decode(data[key]).replace(b'"shop"', b'"other"')).decode()
+    world.git.push(workload("web"))
+    await synced(world)
+    assert is_marked(world.api.live("dump"))
+
+
+@pytest.mark.parametrize("last", ["delete Workload web", "create Workload b", "delete Secret", "delete Workload b", "patch"])
+async def test_a_deleted_source_runs_each_hook_once_wherever_its_node_dies(world: World, last: str) -> None:
+    def die(request: str) -> None:
+        if request.startswith(last) and not deaths:
+            deaths.append(request)
+            raise Killed
+
+    deaths: list[str] = []
+    world.api.source(deletionPolicy="Delete")
+    world.git.push(workload("web"), job("a", {ARGO_HOOK: "PreDelete"}), job("b", {ARGO_HOOK: "PostDelete"}))
+    await synced(world)
+    await world.stop()
+    world.git.heads.clear()
+    await world.delete()
+    for _ in range(4):
+        await world.restart()
+        world.api.before = die
+        await world.pass_by(1)
+        for name in world.api.workloads():
+            world.api.live(name)["status"] = {"conditions": [{"type": "Complete", "status": "True"}]}
+    assert (len(deaths), world.api.written) == (1, {"web": 1, "a": 1, "b": 1})
+    assert ("GitSource", "shop", "site") not in world.api.objects
+
+
+async def test_a_unit_that_is_never_pruned_keeps_no_delete_hooks(world: World) -> None:
+    world.git.push(workload("web"), job("wipe", {HELM_HOOK: "pre-delete", "kustomize.toolkit.fluxcd.io/prune": "disabled"}))
+    assert (await synced(world), started(world), secrets(world)) == ("Applied", ["web"], [])

@@ -11,7 +11,8 @@ from veil.api.discovery import KUBERNETES_MINOR
 from veil.errors import InvalidInput, ManifestInvalid
 from veil.gitops.flux.substitution import Substitution
 from veil.gitops.render.helm import KUBERNETES_VERSION
-from veil.gitops.render.programs import PACKAGES, RenderPrograms
+from veil.gitops.render.install import PINNED
+from veil.gitops.render.programs import RenderPrograms
 from veil.gitops.render.remote_bases import remote_base
 from veil.gitops.render.secrecy import forms_of
 from veil.gitops.retention import why_kept
@@ -108,8 +109,10 @@ def test_a_name_in_a_commit_cannot_lead_out_of_the_jail() -> None:
 
 def test_versions_are_the_same_everywhere() -> None:
     assert KUBERNETES_VERSION.split(".")[1] == KUBERNETES_MINOR
-    for file in ("packaging/tools.mk", "docs/how-to/deploy-from-git.md"):
-        assert set(PACKAGES.values()) <= set((Path(__file__).parents[3] / file).read_text().split())
+    root = Path(__file__).parents[3]
+    for name, pinned in PINNED.items():
+        assert f"{pinned.package}={pinned.version}" in (root / "packaging/tools.mk").read_text().split()
+        assert f"{name} {pinned.version}" in (root / "docs/how-to/deploy-from-git.md").read_text()
 
 
 def test_a_source_that_other_folders_describe_in_two_ways_is_refused() -> None:

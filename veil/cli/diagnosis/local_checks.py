@@ -23,7 +23,8 @@ from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import ENV_FILE, NodeSettings, env_lines, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
-from veil.gitops.render.programs import PACKAGES, RenderPrograms
+from veil.gitops.render.install import PINNED
+from veil.gitops.render.programs import RenderPrograms
 from veil.identity import Identity, peer_id_text
 from veil.lending.stored import read_terms
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
@@ -225,13 +226,15 @@ def _evaluator() -> CheckResult:
 
 def render_finding(programs: RenderPrograms) -> CheckResult:
     """Starts kustomize, helm and sops as a sync does. A GitSource that needs a missing one says so in its status."""
-    for name in filter(programs.has, PACKAGES):
-        try:
-            programs.run([name, "--help"], {})
-        except VeilError as error:
-            return CheckResult("gitops", Level.WARN, error.message, error.hint)
-    if missing := [name for name in PACKAGES if not programs.has(name)]:
-        packages = " ".join(PACKAGES[name] for name in missing)
-        text = f"{', '.join(missing)}: not installed, and only needed for GitSources (conda-forge: {packages})"
+    try:
+        versions = {name: programs.checked_version(name) for name in PINNED if programs.has(name)}
+    except VeilError as error:
+        return CheckResult("gitops", Level.WARN, error.message, error.hint)
+    for name, version in versions.items():
+        if version != PINNED[name].version:
+            text = f"{name} is {version}, not {PINNED[name].version}: other home nodes may render other objects"
+            return CheckResult("gitops", Level.WARN, text, "run `veil gitops install`")
+    if missing := [name for name in PINNED if name not in versions]:
+        text = f"{', '.join(missing)}: not installed, and only needed for GitSources (`veil gitops install`)"
         return CheckResult("gitops", Level.OK, text)
-    return CheckResult("gitops", Level.OK, f"{', '.join(PACKAGES)}: installed, and start confined")
+    return CheckResult("gitops", Level.OK, f"{', '.join(PINNED)}: installed, and start confined")

@@ -90,6 +90,7 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
                 secrets=sops.secrets,
                 namespace=scope.namespace if scope.in_sync else "",
                 in_sync=scope.in_sync,
+                warnings=inputs.warnings,
             )
             rendered.objects = check.checked(expansion.expanded(objects))
             rendered.units, rendered.unread = tuple(expansion.units.values()), own.left_out

@@ -45,9 +45,15 @@ def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs,
     for action, fields in actions.items():
         for name in sorted(fields.keys() - _HONOURED):
             inputs.warnings.append(obj.error(("spec", action, name), "has no effect: a failed step waits for the next commit"))
+    for name in sorted(spec.uninstall.keys() - {"disableHooks"}):
+        inputs.warnings.append(
+            obj.error(("spec", "uninstall", name), "has no effect: a sync prunes a release like other objects")
+        )
     file = f"{obj.file}, chart's "
     inputs.warnings += release.warnings(file)
-    disabled = tuple(f"-{action}" for action, fields in actions.items() if fields.get("disableHooks"))
+    disabled = tuple(
+        f"-{action}" for action, fields in (actions | {"delete": spec.uninstall}).items() if fields.get("disableHooks")
+    )
 
     def render() -> list[BuiltObject]:
         objects = release.rendered(programs, file)

@@ -32,7 +32,6 @@ _WARNED = {
     "driftDetection": "the GitSource's driftPolicy counts",
     "test": "a sync runs no tests",
     "rollback": "a sync rolls nothing back: push a revert",
-    "uninstall": "a sync prunes the objects of a release like any others",
     "passCredentials": "a login goes only to the repository's own server",
     "insecure": "Veil speaks https to registries, except on loopback",
 }
@@ -141,6 +140,7 @@ class FluxReleaseSpec(FluxUnitSpec):
     post_renderers: list[dict[Literal["kustomize"], dict[Literal["patches", "images"], list[Obj]]]] = []
     install: Obj = {}
     upgrade: Obj = {}
+    uninstall: Obj = {}
 
 
 S = TypeVar("S", bound=_Fields)

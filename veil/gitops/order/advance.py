@@ -10,20 +10,19 @@ from typing import NamedTuple
 
 import msgspec
 
+from veil.gitops import hooks
 from veil.gitops.build.units import ROOT
 from veil.gitops.cluster import Cluster
 from veil.gitops.commit_reader import ReadCommit
-from veil.gitops.order import hooks
+from veil.gitops.hooks import FAILED, SUCCEEDED, SyncPhase
 from veil.gitops.order.health import Unhealthy, ailment_of
-from veil.gitops.order.hooks import FAILED, RUN, SUCCEEDED, SyncPhase
 from veil.gitops.order.progress import UnitProgress, continued, recorded
+from veil.gitops.order.runs import is_run, start_run
 from veil.gitops.order.steps import StepName, steps_of
-from veil.gitops.owned_fields import as_applied
 from veil.gitops.owner import Identity
 from veil.gitops.plan import Facts, SyncPlan
 from veil.gitops.reports import SyncReport
 from veil.gitops.status import digest_of
-from veil.manifest.ending import is_to_end
 from veil.manifest.schemas import identity_of
 from veil.types import Obj
 
@@ -55,6 +54,7 @@ class SyncPass:
             {identity: wanted for identity, wanted in facts.wanted.items() if not wanted.is_left_out}, commit.units
         )
         self._progress: dict[str, UnitProgress] = {}
+        self._under_way: set[Identity] = set()
         before = recorded(source)
         changes_without_commit = commit.expires_s < math.inf
         if before or plan.hooks or changes_without_commit or len(commit.units) > 1 or commit.units[0].revision:
@@ -95,6 +95,7 @@ class SyncPass:
         if not self.has_event:
             await write(sorted(self._changed))
             return None
+        await write(sorted(self._changed.intersection(self._for_failures())))  # any step may fail, and its hooks read these
         before: dict[StepName, SyncObstacle | None] = {}
         after: dict[StepName, SyncObstacle | None] = {}
         held: dict[str, SyncObstacle] = {}
@@ -115,6 +116,24 @@ class SyncPass:
         await self._record()
         return _worst(list(held.values()))
 
+    def _for_failures(self) -> list[Identity]:
+        return [
+            identity for identity, wanted in self._facts.wanted.items() if hooks.phases_of(wanted.obj) == [SyncPhase.SyncFail]
+        ]
+
+    async def run_failure_hooks(self, unit: str) -> None:
+        """Takes the SyncFail hooks of a unit whose step has failed, and of the units above it, as far as they can go now."""
+        waves: dict[int, list[Identity]] = {}
+        for identity in sorted(self._plan.hooks - self._under_way):
+            wanted = self._facts.wanted[identity]
+            if wanted.unit == unit and SyncPhase.SyncFail in hooks.phases_of(wanted.obj):
+                waves.setdefault(hooks.wave_of(wanted.obj), []).append(identity)
+        for wave, identities in sorted(waves.items()):
+            if _worst([await self._run(StepName(unit, SyncPhase.SyncFail, wave), identity) for identity in identities]):
+                break
+        if unit != ROOT:
+            await self.run_failure_hooks(self._units[unit].parent)
+
     def _obstacle(self, step: StepName, identity: Identity) -> SyncObstacle | None:
         if identity in self._plan.hooks or identity not in self._live or identity == self._itself:
             return None
@@ -133,15 +152,16 @@ class SyncPass:
         """Starts the hook, or records how it ended. Returns None once it has succeeded."""
         progress, key, live = self._progress[step.unit], _key(step, identity), self._live.get(identity)
         run = digest_of([self._facts.uid, progress.name, progress.revision, progress.attempt, key])
-        started = live if live and (live["metadata"].get("labels") or {}).get(RUN) == run else None
+        started = live if live and is_run(live, run) else None
         if key not in progress.hooks:
-            if started is None:
-                return SyncObstacle(step, identity, await self._start(identity, run))
-            ailment = ailment_of(started)
-            if ailment and not ailment.has_failed:
+            wanted = self._facts.wanted[identity]
+            ailment = ailment_of(started) if started else await start_run(self._cluster, self._facts.uid, wanted, live, run)
+            if ailment and not (started and ailment.has_failed):
+                self._under_way.add(identity)
                 return SyncObstacle(step, identity, ailment)
             progress.hooks[key] = FAILED if ailment else SUCCEEDED
-            progress.failed_commit = self._commit if ailment else progress.failed_commit
+            if ailment and step.phase != SyncPhase.SyncFail:
+                progress.failed_commit = self._commit
             await self._record()
         if started and hooks.is_deleted_after(self._facts.wanted[identity].obj, progress.hooks[key]):
             await self._cluster.remove(identity, started["metadata"]["uid"])
@@ -150,19 +170,6 @@ class SyncPass:
         ailment = ailment_of(started) if started else None
         why = ailment.why if ailment and ailment.has_failed else "the hook ended with an error"
         return SyncObstacle(step, identity, Unhealthy(why, has_failed=True))
-
-    async def _start(self, identity: Identity, run: str) -> Unhealthy:
-        wanted, live = self._facts.wanted[identity], self._live.get(identity)
-        if live and not is_to_end(live["spec"]):
-            return Unhealthy("a workload that is no Job has the hook's name: rename one of them", has_failed=True)
-        if live and (live.get("status") or {}).get("readyReplicas"):  # half a migration is worse than a late one
-            return Unhealthy(f"the hook's last run has not ended: `veil delete workload/{identity[2]} -n {identity[1]}` stops it")
-        if live and not await self._cluster.remove(identity, live["metadata"]["uid"]):
-            return Unhealthy("the hook's last run is being deleted")
-        await self._cluster.apply(
-            as_applied(hooks.for_run(wanted.obj, run), self._facts.uid, identity), written_as=wanted.written_as
-        )
-        return Unhealthy("the hook has started")
 
     async def _record(self) -> None:
         if self._progress:

@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from veil.gitops.build.units import SyncUnit
-from veil.gitops.order.hooks import FAILED
+from veil.gitops.hooks import FAILED, SyncPhase
 from veil.gitops.owner import Identity
 from veil.types import Obj
 
@@ -51,5 +51,9 @@ def continued(before: UnitProgress, revision: str, commit: str) -> UnitProgress:
         return UnitProgress(name=before.name, revision=revision, attempt=before.attempt + 1, installed=before.installed)
     if before.failed_commit in ("", commit):
         return before
-    succeeded = {hook: outcome for hook, outcome in before.hooks.items() if outcome != FAILED}
+    succeeded = {
+        hook: outcome
+        for hook, outcome in before.hooks.items()
+        if outcome != FAILED and not hook.startswith(SyncPhase.SyncFail.name)
+    }
     return replace(before, attempt=before.attempt + 1, failed_commit="", hooks=succeeded)

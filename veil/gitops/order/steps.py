@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
 from veil.gitops.build.units import ROOT, SyncUnit
-from veil.gitops.order.hooks import SyncPhase, is_hook, phases_of, runs_alone, wave_of
+from veil.gitops.hooks import SyncPhase, is_hook, phases_of, runs_alone, wave_of
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
 
@@ -53,6 +53,8 @@ def steps_of(objects: Mapping[Identity, DescribedObject], units: Sequence[SyncUn
         obj = described.obj
         phases = phases_of(obj) or [SyncPhase.Sync]
         for phase in phases if is_hook(obj) else phases[:1]:
+            if phase is SyncPhase.SyncFail:  # only a failure starts this phase
+                continue
             name = StepName(described.unit, phase, wave_of(obj), identity[2] if runs_alone(obj) else "")
             steps.setdefault(name, SyncStep()).objects.append(identity)
     names = {unit.name: sorted(name for name in steps if name.unit == unit.name) for unit in units}

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.gitops import hooks
 from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.random_values import RandomFields, with_random_fields
@@ -24,6 +25,8 @@ LOCAL_CONFIG = "config.kubernetes.io/local-config"
 """This annotation marks objects that are there for kustomize alone."""
 
 _RUNS_AGAIN = "a sync starts the Job again once it is deleted: remove this field, or make the Job a hook"
+_NO_JOB = "the object is left out: only a Job, Pod, ConfigMap or Secret can be a hook of a removal or a failure"
+_AS_DEPLOYMENT = "Veil runs this ReplicaSet as a Deployment, so a new template replaces its pods"
 
 
 @dataclass(slots=True, kw_only=True)
@@ -35,6 +38,7 @@ class ObjectCheck:
     secrets: Collection[str]
     namespace: str
     in_sync: bool
+    warnings: list[FieldError]
     needless: list[FieldError] = field(default_factory=list)
     """Hears of each object that is left out because it is not needed here."""
 
@@ -66,9 +70,18 @@ class ObjectCheck:
             self.needless.append(obj.error(("kind",), f"{kind} {name} is left out: {NEEDLESS[kind]}"))
             return None
         kinds = ROLE_KINDS if kind in ROLE_KINDS else ANCHORED_KINDS
+        if kind == "ReplicaSet" and self.in_sync and not dig(obj.value, ["metadata", "ownerReferences"]):
+            self.warnings.append(obj.error(("kind",), _AS_DEPLOYMENT))
+            return self._given(obj.each_draw(lambda value: {**value, "kind": "Deployment"}))
         try:
             valid, verdicts = validate_and_judge(obj, kinds=kinds, in_sync=self.in_sync)
-        except ManifestInvalid:
+        except ManifestInvalid as error:
+            marks = {"metadata": {"annotations": {mark: _note(obj, mark) for mark in (HELM_HOOK, ARGO_HOOK)}}}
+            if self.in_sync and _note(obj, HELM_HOOK) and hooks.is_only_for_removal(marks):  # the chart runs without it
+                self.warnings += [
+                    cause._replace(message=f"the delete hook {name} is left out: {cause.message}") for cause in error.errors[:1]
+                ]
+                return None
             verdicts = verdicts_on(obj, has_pods=False, in_sync=self.in_sync)
             if not (_note(obj, HELM_HOOK) and verdicts and verdicts[0].effect is Effect.LEFT_OUT):
                 raise
@@ -80,6 +93,8 @@ class ObjectCheck:
             valid, random = with_random_fields(valid, twin, self.units[obj.unit].revision)
         if self.in_sync and "ttlSecondsAfterFinished" in valid.get("spec", ()) and not _hook_of(obj):
             verdicts += (Verdict(Effect.WARNED, obj.error(("spec", "ttlSecondsAfterFinished"), _RUNS_AGAIN)),)
+        if self.in_sync and hooks.is_only_for_ends(valid) and not hooks.can_serve_ends(valid):
+            verdicts = (Verdict(Effect.LEFT_OUT, obj.error(("kind",), _NO_JOB)),)
         if obj.is_suspended:
             verdicts = (Verdict(Effect.LEFT_OUT, obj.error((), f"{kind} {name} is left alone: {obj.unit} is suspended")),)
         verdicts = tuple(verdict._replace(remark=remark_without(verdict.remark, self.secrets)) for verdict in verdicts)

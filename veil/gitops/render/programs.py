@@ -5,6 +5,7 @@ Their input and output exist only in memory, and end with the process. So a decr
 
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -12,15 +13,13 @@ import sys
 import tempfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import IO, Any
 
 from veil import subprocesses
 from veil.confinement import jail
 from veil.errors import InvalidInput, LimitExceeded
-
-PACKAGES = {"kustomize": "kustomize=5.8.1", "helm": "kubernetes-helm=4.2.0", "sops": "go-sops=3.13.1"}
-"""Names the builds of conda-forge that Veil is tested with."""
+from veil.gitops.render.install import PINNED, pinned_path
 
 WORK = "/work"
 """A program finds its files below this folder."""
@@ -34,20 +33,45 @@ _LIBRARIES = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
 
 @dataclass(slots=True)
 class RenderPrograms:
-    """Runs the programs in the folders of ``search_path``, by default those of PATH."""
+    """Runs the programs in the folders of ``search_path``, by default those of `veil gitops install` and then of PATH."""
 
     search_path: str | None = None
     deadline_s: float = 30.0
     memory_bytes: int = 512 << 20
     may_do_better: bool = False
     """True once a program was missing, did not start or was too slow, which says nothing about the commit."""
+    _versions: dict[str, tuple[int, ...]] = field(default_factory=dict)
 
     def has(self, name: str) -> bool:
-        return shutil.which(name, path=self.search_path) is not None
+        return self._path_of(name) is not None
+
+    def _path_of(self, name: str) -> str | None:
+        if self.search_path is None and pinned_path(name).exists():
+            return str(pinned_path(name))
+        return shutil.which(name, path=self.search_path)
+
+    def checked_version(self, name: str) -> str:
+        """Returns the version that the program reports in the jail. Raises InvalidInput for one that is too old."""
+        pinned = PINNED[name]
+        if name not in self._versions:
+            try:
+                printed = self._run([name, *pinned.asks_version], {}, ())
+            except InvalidInput as error:
+                self.may_do_better = True
+                raise InvalidInput(error.message, hint=error.hint or how_to_install(name)) from None
+            numbers = re.search(rb"(\d+)\.(\d+)\.(\d+)", printed)
+            self._versions[name] = tuple(map(int, numbers.groups())) if numbers else ()
+        version, least = (".".join(map(str, parts)) for parts in (self._versions[name], pinned.least))
+        if self._versions[name] < pinned.least:
+            self.may_do_better = True
+            raise InvalidInput(
+                f"needs {name} {least} or later, and has {version or 'an unknown version'}", hint=how_to_install(name)
+            )
+        return version
 
     def located(self, name: str) -> str:
         """Returns where a program is. Raises InvalidInput."""
-        if path := shutil.which(name, path=self.search_path):
+        if path := self._path_of(name):
             return os.path.realpath(path)
         self.may_do_better = True
         raise InvalidInput(f"needs the program {name}, which is not installed", hint=how_to_install(name))
@@ -57,10 +81,16 @@ class RenderPrograms:
 
         Raises InvalidInput with its words, which may quote its input, and LimitExceeded.
         """
-        name = command[0]
         for path in files:  # the jail writes them before it changes its root
             if "\0" in path or {"", ".", ".."} & set(path.split("/")):
                 raise InvalidInput(f"{path!r} is not a plain name of a file: rename it")
+        for name in (command[0], *calls):
+            if self._path_of(name) != str(pinned_path(name)):
+                self.checked_version(name)
+        return self._run(command, files, calls)
+
+    def _run(self, command: Sequence[str], files: Mapping[str, bytes], calls: Sequence[str]) -> bytes:
+        name = command[0]
         plan = {
             "command": [f"/bin/{name}", *command[1:]],
             "environment": {"PATH": "/bin", "HOME": WORK, "GOMAXPROCS": "2", "GOMEMLIMIT": str(self.memory_bytes // 2)},
@@ -124,6 +154,6 @@ class RenderPrograms:
 def how_to_install(name: str) -> str:
     """Returns the hint for a missing program."""
     return (
-        f"put {name} into the PATH of each home node and run `veil gitops reconcile`, or into yours for `veil apply -k`; "
-        f"conda-forge has it as {PACKAGES[name]} (docs/how-to/deploy-from-git.md)"
+        f"`veil gitops install` installs {name} {PINNED[name].version}: run it on each home node and then "
+        "`veil gitops reconcile`, or on your machine for `veil apply -k` (docs/how-to/deploy-from-git.md)"
     )

@@ -79,13 +79,14 @@ _REVERTS = "a sync reverts changes to what Git says, unless the GitSource has `d
 _NOTE = "it only informs the tool"
 
 _IN_PHASE = "a Job or Pod runs once for its event, and another object is applied in that phase"
-_NO_EVENT = "a sync never runs this hook: do its work yourself if you need it"
+_AT_REMOVAL = "a Job or Pod runs once when a sync removes its release, its Kustomization or all objects of its GitSource"
 
 _IN_SYNC = (
     MarkFate(_HELM_HOOK, _RELEASE_STEPS, Effect.HONOURED, _IN_PHASE),
     MarkFate(_ARGO_HOOK, ("PreSync", "Sync", "PostSync"), Effect.HONOURED, _IN_PHASE),
-    MarkFate(_HELM_HOOK, ("pre-delete", "post-delete"), Effect.LEFT_OUT, _NO_EVENT),
-    MarkFate(_ARGO_HOOK, ("PreDelete", "PostDelete", "SyncFail"), Effect.LEFT_OUT, _NO_EVENT),
+    MarkFate(_HELM_HOOK, ("pre-delete", "post-delete"), Effect.HONOURED, _AT_REMOVAL),
+    MarkFate(_ARGO_HOOK, ("PreDelete", "PostDelete"), Effect.HONOURED, _AT_REMOVAL),
+    MarkFate(_ARGO_HOOK, ("SyncFail",), Effect.HONOURED, "a Job or Pod runs once when a step has failed or is overdue"),
     MarkFate((SYNC_WAVE, HOOK_WEIGHT), (), Effect.HONOURED, "a higher number waits until the lower ones are healthy"),
     MarkFate(
         DELETE_POLICIES,

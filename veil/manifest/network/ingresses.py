@@ -27,7 +27,7 @@ _LIFTED = {
     *("proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout", "proxy-http-version", "client-max-body-size"),
     *("websocket-services", "use-forwarded-headers", "force-ssl-redirect", _REDIRECT),
 }
-_USUAL = {"backend-protocol": "HTTP"}
+_USUAL = {"backend-protocol": "HTTP", "app-root": "/"}
 """With these values, annotations say what is so anyway."""
 
 _CONTROLLERS = (

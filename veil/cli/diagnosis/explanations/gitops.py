@@ -114,7 +114,7 @@ SOURCES: dict[str, tuple[Cause, str, str]] = {
         Cause.COMMIT,
         "A hook has failed, or a workload did not get healthy in time. Later steps keep their old version.",
         "Read `veil logs` of the workload that the message names, and push a correction or a revert. Any new commit runs a "
-        "failed hook again.",
+        "failed hook again. For a delete hook, follow the message.",
     ),
     "RemovalFailed": (
         Cause.COMMIT,

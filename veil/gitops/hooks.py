@@ -11,6 +11,11 @@ RUN = "veil.dev/hook-run"
 
 SUCCEEDED, FAILED = "Succeeded", "Failed"
 
+PRE_DELETE, POST_DELETE = "pre-delete", "post-delete"
+
+STORED_PREFIX = "veil-delete-hooks-"
+"""The Secrets of :mod:`veil.gitops.order.stored_hooks` have such names."""
+
 
 class SyncPhase(IntEnum):
     """Has Argo CD's names, which messages show."""
@@ -18,6 +23,7 @@ class SyncPhase(IntEnum):
     PreSync = 0
     Sync = 1
     PostSync = 2
+    SyncFail = 3
 
 
 def _values(obj: Obj, name: str) -> list[str]:
@@ -35,6 +41,32 @@ def phases_of(obj: Obj, *events: str) -> list[SyncPhase]:
     return phases
 
 
+def delete_events_of(obj: Obj) -> list[str]:
+    """Returns the events of a removal that the marks name, in Helm's spelling."""
+    named = _values(obj, ARGO_HOOK) or _values(obj, HELM_HOOK)
+    return [event for event in (PRE_DELETE, POST_DELETE) if event in named or event.replace("-", "") in named]
+
+
+def is_never_pruned(obj: Obj) -> bool:
+    """True below a Kustomization with ``prune: false``, where Flux uninstalls nothing."""
+    return "disabled" in _values(obj, "kustomize.toolkit.fluxcd.io/prune")
+
+
+def is_only_for_removal(obj: Obj) -> bool:
+    """True for a delete hook that has no other event."""
+    return bool(delete_events_of(obj)) and not phases_of(obj)
+
+
+def is_only_for_ends(obj: Obj) -> bool:
+    """True if only a removal or a failure needs the object."""
+    return is_only_for_removal(obj) or phases_of(obj) == [SyncPhase.SyncFail]
+
+
+def can_serve_ends(obj: Obj) -> bool:
+    """True for a Job or Pod, and for the kinds that it reads."""
+    return obj["kind"] in ("ConfigMap", "Secret") or (obj["kind"] == "Workload" and is_to_end(obj["spec"]))
+
+
 def is_hook(obj: Obj) -> bool:
     """True for a Job or Pod that runs once for each event. Other objects with such a mark are only applied in its phase."""
     return obj["kind"] == "Workload" and bool(phases_of(obj)) and is_to_end(obj["spec"])
@@ -47,7 +79,7 @@ def runs_alone(obj: Obj) -> bool:
 
 def wave_of(obj: Obj) -> int:
     """Returns the wave, or else the weight of a hook."""
-    numbers = _values(obj, SYNC_WAVE) or (_values(obj, HOOK_WEIGHT) if phases_of(obj) else [])
+    numbers = _values(obj, SYNC_WAVE) or (_values(obj, HOOK_WEIGHT) if phases_of(obj) or delete_events_of(obj) else [])
     return int(numbers[0]) if numbers else 0
 
 
