@@ -58,6 +58,7 @@ def test_an_update_by_the_manual_replaces_the_node_alone(member: Member) -> None
         mv $present veil-0.1.dist-info
     """)
     update = typed("look-after-a-node", "Update it").replace("veil evaluator install", "true")
+    update = update.replace("veil chain install && systemctl restart veil-chain", "true")  # its chain is anvil
     assert "Successfully uninstalled veil-0.1" in member.guest.run(f"export PIP_NO_INDEX=1 PIP_FIND_LINKS={WHEELS}\n{update}")
 
 
