@@ -19,7 +19,7 @@ def in_namespace(hint: str, namespace: str) -> str:
 
     def completed(command: re.Match[str]) -> str:
         words = re.split("[ /]", command["arguments"])
-        if words[0] in _OUTSIDE or {"-n", "-A"} & set(words):
+        if words[0] in _OUTSIDE or command["head"].startswith("veil gitops install") or {"-n", "-A"} & set(words):
             return command[0]
         return f"`{command['head']} -n {namespace}{command['tail'] or ''}`"
 

@@ -214,7 +214,7 @@ async def test_logs_of_instances_and_pods(served: FakeNode) -> None:
     assert await read(served, tail_lines=1, since_s=5, container="main") == b"three\n"
     assert await read(served, tail_lines=0) == b""
     await read(served, timestamps=True, previous=True)
-    assert served.logs.asked[-1] == ("hello-1-0", LogOptions(timestamps=True, previous=True))
+    assert served.logs.asked[-1] == ("hello-1-0", LogOptions(timestamps=True, previous=True, for_site=True))
     assert served.logs.asked[2] == ("hello-1-0", LogOptions(container="main", tail_lines=1, since_s=5.0))
 
 

@@ -21,9 +21,13 @@ def test_what_needs_no_namespace_gets_none(command: str) -> None:
 def test_the_list_has_the_commands_with_the_option_but_those_that_look_for_no_object() -> None:
     def has_it(command: click.Command) -> bool:
         if isinstance(command, click.Group):
-            return all(map(has_it, command.commands.values()))
+            return {has_it(inner) for name, inner in command.commands.items() if name != "install"} == {True}
         return any("-n" in one.opts for one in command.params)
 
     context = click.Context(veil)
     found = {name for name in veil.list_commands(context) if has_it(veil.get_command(context, name))}
     assert found - {"apply", "convert", "diff", "fits", "login"} == set(NAMESPACED)
+
+
+def test_installing_programs_gets_no_namespace() -> None:
+    assert in_namespace("run `veil gitops install`", "lab") == "run `veil gitops install`"

@@ -63,7 +63,7 @@ class Rooms:
         share = self.local.traits.share()
         return self._whatever_is_free(None) if share is None else self._of_owner(share, self._held())
 
-    def is_private(self, workload: ObjectId) -> bool:
+    def is_in_own_part(self, workload: ObjectId) -> bool:
         """True if the workload runs in the part of the machine that is not lent."""
         return self.local.traits.share() is not None and self._borrower(workload) == OWNER
 
@@ -75,7 +75,7 @@ class Rooms:
             return False
         if share is None:
             return self._capacity.reserve(key, figures, ttl_s, self.local.traits.withheld(key.object_id))
-        if self.is_private(key.object_id):
+        if self.is_in_own_part(key.object_id):
             has_turn = not room.full or key in self._capacity.promised()
             return has_turn and self._capacity.reserve(key, figures, ttl_s, _unused(share, self._held()))
         if room.full or not figures.fits(room.free):

@@ -133,7 +133,7 @@ class Candidate:
 
     def room_freed(self, workload: ObjectId) -> None:
         """Has those told who can use the room that a workload has left."""
-        if self.rooms.is_private(workload):
+        if self.rooms.is_in_own_part(workload):
             self._owner_news.room_freed()
         else:
             self._freed()

@@ -30,7 +30,7 @@ class OwnerNews:
 
     def asked(self, opened: Open) -> None:
         """Notes a round that this node has answered."""
-        if self._rooms.is_private(workload := ObjectId(opened.object_id)):
+        if self._rooms.is_in_own_part(workload := ObjectId(opened.object_id)):
             earlier = {key for key in self._asked.get(workload, ()) if key.generation == opened.generation}
             self._asked[workload] = earlier.union(map(opened.key_of, opened.replicas))
 

@@ -37,19 +37,17 @@ def no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("veil.agent.agent.TEND_S", 1000.0)
 
 
-def any_instance(host: Host, number: int, random: Random, images: str) -> DesiredInstance:
-    instance = writing(host, number, random.choice([1, 50, 500]) * MB, restartPolicy=random.choice(["Always", "Never"]))
-    policy = "Never" if random.random() < 0.2 else "IfNotPresent"
-    instance.spec["containers"][0].update(
-        image=f"{random.choice('xy' if policy == 'Never' else images)}:1", imagePullPolicy=policy
-    )
-    host.machine.usage[host.id(number)] = Stats(cpu_seconds=0, memory_bytes=random.randrange(99) * MB, pids=random.randrange(200))
-    return replace(asking(instance, random.choice([0, 0, 100]) * MB), own=number >= OWN)
+def any_instance(host: Host, number: int, dice: Random, images: str) -> DesiredInstance:
+    instance = writing(host, number, dice.choice([1, 50, 500]) * MB, restartPolicy=dice.choice(["Always", "Never"]))
+    policy = "Never" if dice.random() < 0.2 else "IfNotPresent"
+    instance.spec["containers"][0].update(image=f"{dice.choice('xy' if policy == 'Never' else images)}:1", imagePullPolicy=policy)
+    host.machine.usage[host.id(number)] = Stats(cpu_seconds=0, memory_bytes=dice.randrange(99) * MB, pids=dice.randrange(200))
+    return replace(asking(instance, dice.choice([0, 0, 100]) * MB), own=number >= OWN)
 
 
 async def seen_by_guests(directory: Path, share: Figures | None, seed: int, owners_seed: int) -> tuple[list[object], set[str]]:
     """Returns what guests and their registries get, step by step, and the messages of all evictions."""
-    host, guests_random, random = Host(directory / str(owners_seed) / "logs"), Random(seed), Random(owners_seed)
+    host, guests_dice, dice = Host(directory / str(owners_seed) / "logs"), Random(seed), Random(owners_seed)
     host.share, free, guests, seen = share, dict[str, int](), dict[int, DesiredInstance](), list[object]()
     host.machine.unpacked_bytes = {full_name(f"{name}:1"): 300 * MB for name in "abcdxy"}
     with pytest.MonkeyPatch.context() as patch:
@@ -57,10 +55,10 @@ async def seen_by_guests(directory: Path, share: Figures | None, seed: int, owne
         await host.agent.start()
         await asyncio.sleep(3)
         for step in range(1, 13):
-            guests[guests_random.randrange(5)] = any_instance(host, step, guests_random, "abcd")
-            owners = [any_instance(host, OWN + 10 * step + number, random, "xy") for number in range(random.randrange(3))]
-            host.machine.disk_used_bytes = random.choice([10, 90, 99, 100]) << 30
-            free.update(memory_free_bytes=random.choice([MB, 999 * MB]), pids=random.choice([100, 990]))
+            guests[guests_dice.randrange(5)] = any_instance(host, step, guests_dice, "abcd")
+            owners = [any_instance(host, OWN + 10 * step + number, dice, "xy") for number in range(dice.randrange(3))]
+            host.machine.disk_used_bytes = dice.choice([10, 90, 99, 100]) << 30
+            free.update(memory_free_bytes=dice.choice([MB, 999 * MB]), pids=dice.choice([100, 990]))
             host.want(*guests.values(), *owners)
             await asyncio.sleep(30.25)  # no step meets the end of a timer, where rounding would decide
             histories = defaultdict(list)
