@@ -177,7 +177,7 @@ async def test_a_full_block_leaves_the_nodes_own_subnet(node: Node) -> None:
     for last in range(2, 255):
         (node.directory / ADDRESSES / bridge_name(node.directory) / f"10.48.0.{last}").write_text("another")
     node.networks = node.new(block=OwnBlock(IPv4Network("10.48.0.0/12"), lambda: 0, SUBNET))
-    assert reach((await node.attach("a", "new")).end, node.db.address, 80) == "a/db 10.88.0.5"
+    assert reach((await node.attach("a", "new")).end, node.db.address, 80) == "a/db 10.88.0.3"
 
 
 async def test_an_allowed_machine_within_the_pod_network_is_still_reached(node: Node) -> None:

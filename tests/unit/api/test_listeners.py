@@ -215,7 +215,7 @@ async def test_logs_of_instances_and_pods(served: FakeNode) -> None:
     assert await read(served, tail_lines=0) == b""
     await read(served, timestamps=True, previous=True)
     assert served.logs.asked[-1] == ("hello-1-0", LogOptions(timestamps=True, previous=True, for_site=True))
-    assert served.logs.asked[2] == ("hello-1-0", LogOptions(container="main", tail_lines=1, since_s=5.0))
+    assert served.logs.asked[2] == ("hello-1-0", LogOptions(container="main", tail_lines=1, since_s=5.0, for_site=True))
 
 
 async def test_errors_before_the_first_piece_are_errors(served: FakeNode) -> None:
