@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
+from tests.waiting import blocking_until
 from veil.agent.volumes import guest_claims
 from veil.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
 from veil.agent.volumes.guest_claims import GuestClaims
@@ -71,6 +72,9 @@ class Lender:
         fcntl.ioctl(handle, SHUT_DOWN, struct.pack("I", WITHOUT_FLUSH))
         os.close(handle)
         unmount_below(self.disk.point)
+        self.disk.point.rmdir()  # a container that starts beside the test has a copy of the mount, which would keep it alive
+        attached = ["losetup", "--associated", str(self.disk.file)]
+        blocking_until(lambda: not subprocess.check_output(attached), 30, what="its loop device is free")
         self.start()
 
     def has_rows(self) -> bool:

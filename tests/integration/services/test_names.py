@@ -103,11 +103,11 @@ async def test_names_of_the_namespace_the_world_and_the_company(node: Node, lan:
     lookups = CurrentLookups(StateFile(node.directory / STATE))
     async with NameResolver(lambda: lookups().names, lambda: [ROUTER]).listening(GATEWAY, NAMES_PORT):
         for tcp in (False, True):
-            assert await asked(node.web, "web.team-a.veil.internal", tcp=tcp) == ["10.88.0.2"]
+            assert await asked(node.web, "web.team-a.veil.internal", tcp=tcp) == ["10.88.0.129"]
             assert await asked(node.other, "web.team-a.veil.internal", tcp=tcp) == ["NXDOMAIN"]
         assert resolver.asked == []
         await node.attach("team-a", "db", own=True)
-        assert await asked(node.web, "db") == ["10.88.0.4"], "known as soon as it is there"
+        assert await asked(node.web, "db") == ["10.88.0.130"], "known as soon as it is there"
         assert await asked(node.web, WIKI) == ["10.55.0.50"]
         assert await asked(node.other, WIKI) == ["NXDOMAIN"]
         assert await asked(node.other, SITE) == ["8.8.8.0"]
@@ -130,8 +130,8 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
     await newer.running.sync()
     async with asyncio.timeout(ENOUGH_S):
         while first in node.processes():
-            assert await asked(node.web, "web") == ["10.88.0.2"]
-    assert await asked(node.web, "db") == ["10.88.0.4"]
+            assert await asked(node.web, "web") == ["10.88.0.129"]
+    assert await asked(node.web, "db") == ["10.88.0.130"]
 
     (second,) = newer.processes()
     os.kill(second, signal.SIGKILL)
