@@ -323,8 +323,11 @@ def test_a_program_reaches_no_server_and_no_file_of_the_machine(charts: ChartSer
 )
 def test_a_program_has_bounds(template: str, deadline_s: float, words: str) -> None:
     greedy = ChartRelease(chart={name: text.encode() for name, text in chart("", template).items()}, name="a", namespace="a")
+    programs = RenderPrograms(PATH)
+    programs.checked_version("helm")
+    programs.deadline_s = deadline_s
     with pytest.raises(LimitExceeded, match=words):
-        greedy.rendered(RenderPrograms(PATH, deadline_s), "")
+        greedy.rendered(programs, "")
 
 
 def test_a_generator_reads_encrypted_files_and_another_key_is_refused() -> None:

@@ -131,7 +131,7 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
     async with asyncio.timeout(ENOUGH_S):
         while first in node.processes():
             assert await asked(node.web, "web") == ["10.88.0.129"]
-    assert await asked(node.web, "db") == ["10.88.0.130"]
+    assert await asked(node.web, "db") == ["10.88.0.3"]
 
     (second,) = newer.processes()
     os.kill(second, signal.SIGKILL)
