@@ -53,7 +53,15 @@ class UsageCapability(Capability):
         return [
             Periodic("lent hours", self._lent.sync, LENT_S, needs_chain=True),
             Periodic("borrowed hours", self._borrowed.sync, BORROWED_S, needs_chain=True),
-            Periodic("orders", self._orders.sync, ORDERS_S, rest_s=ORDERS_REST_S, needs_chain=True, woken_by_kinds=("Workload",)),
+            Periodic("orders", self._orders.sync, ORDERS_S, needs_chain=True),
+            Periodic(
+                "new orders",
+                self._orders.note_writes,
+                ORDERS_S,
+                rest_s=ORDERS_REST_S,
+                needs_chain=True,
+                woken_by_kinds=("Workload",),
+            ),
             Periodic("old hours", self._tidy, TIDY_S, needs_chain=True),
         ]
 

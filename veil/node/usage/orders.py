@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections import defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cache
 
@@ -10,6 +11,7 @@ from veil.errors import VeilError
 from veil.node.parts.capability import CoreParts
 from veil.store.envelopes import envelope_of
 from veil.store.journal.amounts import HOUR_MS, SECOND_MS, Amounts
+from veil.store.rows import ObjectRow
 from veil.types import NamespaceId, ObjectId, namespace_of
 from veil.wire.objects import KINDS, Envelope
 
@@ -43,10 +45,34 @@ class NamespaceOrders:
         self._orders: dict[_Template, _Order] = {}
         self.active = self._peaks.namespaces()
         """The namespaces whose present peak may be more than nothing."""
+        self._totals: dict[NamespaceId, Amounts] = {}
+        self._written: set[tuple[int, ObjectId]] = set()
+        self._state.projection.subscribe_objects(self._written.add)
+
+    async def note_writes(self) -> None:
+        """Adds what the last writes ask for, without a look at other workloads. Raises StorageUnavailable."""
+        rows = [self._state.projection.object(*key) for key in self._written if key[0] == KINDS["Workload"]]
+        self._written.clear()
+        wanted = self._wanted(filter(None, rows))
+        now_ms = int(self._clock.now_s() * SECOND_MS)
+        if (self._looked_ms - CLOCK_SLACK_MS) // HOUR_MS < now_ms // HOUR_MS:  # they may belong to the hour before
+            await self.sync()
+            return
+        await asyncio.gather(*(self._learn(template, wanted[template]) for template in wanted.keys() - self._orders.keys()))
+        for template, envelope in wanted.items():
+            order, namespace = self._orders.get(template), namespace_of(template[0])
+            if order is None:  # its resources are still on their way
+                self._written.add((KINDS["Workload"], template[0]))
+            elif envelope.replicas > order.replicas:
+                more = order.size.times(envelope.replicas - order.replicas)
+                order.replicas, order.seen_s = envelope.replicas, self._clock.monotonic_s()
+                self._totals[namespace] = Amounts.total([more, self._totals.get(namespace, Amounts.total(()))])
+                self._peaks.note(namespace, int(self._clock.now_s() * SECOND_MS), self._totals[namespace])
+                self.active.add(namespace)
 
     async def sync(self) -> None:
-        """Raises StorageUnavailable."""
-        wanted = self._wanted()
+        """Counts all workloads again. Raises StorageUnavailable."""
+        wanted = self._wanted(self._state.projection.objects(KINDS["Workload"]))
         new = wanted.keys() - self._orders.keys()
         await asyncio.gather(*(self._learn(template, wanted[template]) for template in new))
         learnt = {namespace_of(template[0]) for template in new if template in self._orders}
@@ -64,7 +90,7 @@ class NamespaceOrders:
         unsure = {namespace_of(workload) for workload, _ in unknown}  # as with an older template after a restart
         since_ms = (self._looked_ms or now_ms) - CLOCK_SLACK_MS  # a new order may be as old as the last look
         for namespace in self.active | asked.keys():
-            total = Amounts.total(asked[namespace])
+            total = self._totals[namespace] = Amounts.total(asked[namespace])
             if namespace in unsure:
                 total = Amounts.largest((total, self._peaks.at(namespace, now_ms)))
             if namespace in learnt and since_ms // HOUR_MS < now_ms // HOUR_MS:
@@ -77,10 +103,10 @@ class NamespaceOrders:
             self._counters.raise_to(LOOKED, now_ms)
         self._looked_ms = now_ms
 
-    def _wanted(self) -> dict[_Template, Envelope]:
+    def _wanted(self, rows: Iterable[ObjectRow]) -> dict[_Template, Envelope]:
         wanted: dict[_Template, Envelope] = {}
         keeps = cache(self._keeps_record_of)
-        for row in self._state.projection.objects(KINDS["Workload"]):
+        for row in rows:
             if keeps(namespace_of(row.object_id)) and (envelope := envelope_of(row)) and not envelope.trial:
                 wanted[row.object_id, row.template_generation, envelope.resources] = envelope
         return wanted
