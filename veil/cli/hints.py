@@ -10,7 +10,7 @@ NAMESPACED = (
 )
 """The commands that look for an object in the namespace of ``-n``."""
 
-_COMMAND = re.compile(rf"`(?P<head>veil (?:{'|'.join(NAMESPACED)}) (?P<arguments>[^`]+?))(?P<tail> -- [^`]*)?`")
+_COMMAND = re.compile(rf"`(?P<head>veil (?P<name>{'|'.join(NAMESPACED)}) (?P<arguments>[^`]+?))(?P<tail> -- [^`]*)?`")
 _OUTSIDE = {word for one in RESOURCES if not one.namespaced for word in (one.plural, one.kind.lower(), *one.short_names)}
 
 
@@ -19,7 +19,7 @@ def in_namespace(hint: str, namespace: str) -> str:
 
     def completed(command: re.Match[str]) -> str:
         words = re.split("[ /]", command["arguments"])
-        if words[0] in _OUTSIDE or command["head"].startswith("veil gitops install") or {"-n", "-A"} & set(words):
+        if words[0] in _OUTSIDE or (command["name"], words[0]) == ("gitops", "install") or {"-n", "-A"} & set(words):
             return command[0]
         return f"`{command['head']} -n {namespace}{command['tail'] or ''}`"
 
