@@ -79,4 +79,5 @@ ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the commi
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload
 GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
+STANDBY_CHANNEL = ReleaseFeature((0, 9, 0))  # nodes use the state channel only while the chain stands
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -79,10 +79,12 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     """How long a weaker limit waits, once the least version has notices (:mod:`veil.chain.events.notices`)."""
     own_nodes_first: bool = False
     """True if ``BinPack`` asks the nodes of a workload's own organisation before it asks all."""
+    channel_standby: bool = False
+    """True if nodes use the channel only while the chain stands."""
 
     @property
     def has_channel(self) -> bool:
-        """True if the cluster has a state channel: then two coordinators can bind a replica ahead of its append."""
+        """True if the policy names a state channel's contract, also one on standby."""
         return len(self.channel) == ADDRESS_BYTES
 
     @property
@@ -114,6 +116,12 @@ def write_policy(policy: ClusterPolicy) -> bytes:
         raise InvalidInput(
             f"nodes before {least} do not verify signatures, and the policy would let them take part",
             hint=f"signers need `veil policy set --least-version {least}` or later: update all nodes first",
+        )
+    if policy.channel_standby and not compatibility.STANDBY_CHANNEL.is_in(policy.least_version):
+        least = compatibility.STANDBY_CHANNEL.version
+        raise InvalidInput(
+            f"nodes before {least} would use a standby channel all the time, and the policy would let them take part",
+            hint=f"update all nodes and add `--least-version {least}`, or do without it: `--channel none`",
         )
     if compatibility.EXTENSIBLE_FORMS.is_in(policy.least_version):
         return data
@@ -191,6 +199,8 @@ def shown(policy: ClusterPolicy) -> dict[str, Any]:
         fields["finality"] = policy.finality
     if policy.has_channel:
         fields["channel"] = policy.channel_address
+    if policy.channel_standby:
+        fields["channelStandby"] = True
     if any(policy.least_version):
         fields["leastVersion"] = version_text(policy.least_version)
     if policy.notice_s != NOTICE_S:
