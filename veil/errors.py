@@ -28,6 +28,7 @@
     │   └── PruneNeedsConfirmation     a commit would remove so much that a person has to agree
     ├── Unavailable           exit 2   a part is down: a retry can help
     │   ├── ChainUnavailable
+    │   │   └── ChainStands            it needs a block, and the chain makes none: nothing was sent
     │   ├── MeshUnavailable
     │   │   └── CopyRefused            a member has no room for another content of this node
     │   ├── NodeUnavailable            the node's API
@@ -242,6 +243,10 @@ class Unavailable(VeilError):
 
 class ChainUnavailable(Unavailable):
     """No RPC endpoint answers."""
+
+
+class ChainStands(ChainUnavailable):
+    """A change needs a block, and the chain makes none. The change was not sent, and never takes effect."""
 
 
 class MeshUnavailable(Unavailable):

@@ -26,6 +26,7 @@ from veil.chain.ports import (
     Rollback,
 )
 from veil.chain.records import ObjectState
+from veil.chain.standstill import Standstill
 from veil.chain.transactions.object_batches import Application, Applying, no_objects
 from veil.chain.transactions.receipts import SentReceipt
 from veil.chain.transactions.sender import Sender
@@ -268,6 +269,10 @@ class RegistryChain(OrganisationsClient):
     @property
     def looked_s(self) -> float:
         return self._pace.looked_s
+
+    @property
+    def standstill(self) -> Standstill | None:
+        return None
 
     @property
     def missing_levels(self) -> list[Finality]:

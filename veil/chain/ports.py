@@ -7,6 +7,7 @@ from typing import Protocol
 
 from veil.chain.administration import Administration
 from veil.chain.records import DisputeStatus, ObjectState
+from veil.chain.standstill import Standstill
 from veil.store.rows import OrganisationRow
 from veil.types import Address, ClusterId, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
 
@@ -440,6 +441,11 @@ class Chain(Objects, Protocol):
     @property
     def looked_s(self) -> float:
         """Returns when :meth:`follow` last saw the chain, with a new block or without: seconds of the monotonic clock."""
+        ...
+
+    @property
+    def standstill(self) -> Standstill | None:
+        """Returns the standstill that this client knows of. While there is one, every write raises ChainStands."""
         ...
 
     def expect(self, reason: str) -> None:

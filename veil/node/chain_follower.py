@@ -11,6 +11,7 @@ from collections.abc import Callable
 from veil import metrics
 from veil.chain.events.history import keep_up
 from veil.chain.ports import BlockEvents, Chain
+from veil.chain.standstill import Standstill
 from veil.errors import VeilError
 from veil.store.projection import Projection
 from veil.types import Clock
@@ -53,6 +54,11 @@ class ChainFollower:
         """How far the newest block's timestamp was ahead of this node's clock when it came."""
         self.caught_up = False
         """Whether the projection has once been where the chain was: before that, absence from it means nothing."""
+
+    @property
+    def standstill(self) -> Standstill | None:
+        """Returns the chain's standstill once the projection has all that came before it; None while blocks come."""
+        return self._chain.standstill if self.caught_up else None
 
     @property
     def problem(self) -> str:

@@ -22,6 +22,7 @@ from veil.chain.ports import (
     RightsEnded,
 )
 from veil.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
+from veil.chain.standstill import Standstill
 from veil.errors import ChainUnavailable, Conflict, Forbidden, InvalidInput, NotFound, Refused
 from veil.types import Address, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
 from veil.wire.objects import KINDS
@@ -282,6 +283,7 @@ class Ledger:
         self.asks_consent = True
         """False: as registries up to 0.3.0, which make any account an operator or an owner, and know no organisations."""
         self.away = False
+        self.standstill: Standstill | None = None
         self.paused = False
         self.pause_end_s = 0
         """When a guardian's pause ends by itself; 0 for one without an end."""
@@ -317,6 +319,8 @@ class Ledger:
         ``past_guardians``: only an administrator's pause stops it.
         """
         self.reachable()
+        if self.standstill is not None:
+            raise self.standstill.refusal()
         passes = self.pause_end_s > 0 and (past_guardians or self.pause_end_s <= self.next_timestamp_s)
         if self.paused and not passes and not while_paused:
             raise Refused("the registry is paused", hint="a guardian paused it; an administrator unpauses it")
@@ -346,6 +350,15 @@ class Ledger:
         self._salt += 1
         for _ in range(depth):
             self.mine()
+
+    def stand(self, *silent: str) -> None:
+        """Begins a standstill, which every client knows at once: reads work, and writes raise ChainStands."""
+        self.standstill = Standstill(len(self.blocks) - 1, silent)
+
+    def go_on(self) -> None:
+        """Ends the standstill with an empty block."""
+        self.standstill = None
+        self.mine()
 
     def hide(self, rv: int) -> None:
         """Drop event ``rv`` from what followers are shown: a lying endpoint."""

@@ -40,6 +40,7 @@ from veil.chain.ports import (
     Rollback,
 )
 from veil.chain.records import EpochDigests, ObjectState, Right
+from veil.chain.standstill import Standstill
 from veil.errors import AlreadyExists, Conflict, HeadMismatch, InvalidInput, LimitExceeded
 from veil.identity import cluster_id
 from veil.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_object_id, namespace_of
@@ -90,6 +91,10 @@ class FakeChain(FakeAdministration):
 
     async def close(self) -> None:
         """Nothing is held."""
+
+    @property
+    def standstill(self) -> Standstill | None:
+        return self.ledger.standstill
 
     def expect(self, reason: str) -> None:
         self.expected.append(reason)
