@@ -139,10 +139,15 @@ class _Case:
     @property
     def answers_for_leaf(self) -> tuple[PeerId, ...]:
         """Returns the nodes that answer for the decision: the leaf's signers if it has any, else its appender."""
+        return self.signed_by or self.appended_by
+
+    @property
+    def signed_by(self) -> tuple[PeerId, ...]:
+        """Returns the two coordinators that bound the leaf ahead of its append, if any did."""
         signed = self.evidence.signed
         if signed is not None and signed.leaf == self.leaf and is_signed(self.local, signed):
             return tuple(PeerId(signer) for signer in signed.signers)
-        return self.appended_by
+        return ()
 
     @property
     def kept_by(self) -> tuple[PeerId, ...]:
@@ -263,6 +268,7 @@ def _opening(case: _Case) -> Result | None:
     coordinator, shard, term = PeerId(transcript.open.signer), Shard(opened.shard), Term(opened.term)
     known = local.view.term_members(term)
     ranked = coordinator in local.ranking.coordinators(shard, term) if known else _is_proven(local, coordinator)
+    ranked = ranked or coordinator in case.signed_by  # a reserve
     if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not ranked:
         return Result(
             "opening", CheckState.LIE, "the node that opened the round is not among the first ranks of its shard", (coordinator,)

@@ -309,6 +309,7 @@ class Core:
 
         With ``faults``, what a role raises is added there and the others go on: one bad round must not cost a node its leases.
         """
+        view_changed |= self.local.standby.look()
         self.local.term_age_s()
         self.local.recent_committees()
         steps: list[Callable[[], Effects]] = [

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from veil.identity import Identity
 from veil.placement.demands import AskedDemands
 from veil.placement.effects import ROUND, Send
+from veil.placement.log.standby import Standby
 from veil.placement.ports import ClusterView, EpochParts, Liveness
 from veil.placement.rules.draws import has_due_form
 from veil.placement.rules.policies import Traits
@@ -53,15 +54,22 @@ class Local:
     silent: SilentMembers = field(default_factory=SilentMembers)
     has_read_chain: Callable[[], bool] = lambda: True
     """False until the view has caught up with the chain after the node's start."""
+    has_ledgers: Callable[[], bool] = lambda: True
+    """False while the view may lack what was written through the state channel in this node's absence."""
+    chain_stands: Callable[[], bool] = lambda: False
+    chain_is_live: Callable[[], bool] = lambda: False
+    """True if the view has the newest block, however old that is, and the chain could make another."""
     says_it_has: Callable[[PeerId, ReleaseFeature], bool] = lambda peer, feature: True
     """True if a member says of itself that its release has the feature."""
+    standby: Standby = field(init=False)
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)
     _committees: dict[Committee, float] = field(init=False, default_factory=dict)
     _record_number: int = field(init=False, default=0)
 
     def __post_init__(self) -> None:
-        self.ranking = Ranking(self.view, self.cluster)
+        self.standby = Standby(self.view, self.clock, self.chain_stands, lease_s=self.settings.lease_s)
+        self.ranking = Ranking(self.view, self.cluster, lambda: self.standby.stands)
 
     @property
     def peer(self) -> PeerId:

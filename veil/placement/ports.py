@@ -168,11 +168,18 @@ class AskedTable(Protocol):
 class SignedLeafRecord(Protocol):
     """Records in the journal the leaves that this node has signed as a coordinator."""
 
-    def sign(self, term: Term, leaves: Mapping[ReplicaKey, Digest], *, instead_of: Collection[Digest] = ()) -> bool:
+    def sign(
+        self,
+        term: Term,
+        leaves: Mapping[ReplicaKey, Digest],
+        *,
+        instead_of: Collection[Digest] = (),
+        vacant: Collection[ReplicaKey] = (),
+    ) -> bool:
         """Records the leaves as signed, durably once it returns.
 
         False when another leaf was signed in ``term`` for one of these replicas, and is not among those whose holders are given
-        up (``instead_of``); then none is.
+        up (``instead_of``); then none is. What was signed for the ``vacant`` replicas counts no more.
         """
         ...
 

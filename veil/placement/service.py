@@ -107,6 +107,9 @@ class Participant:
     traits: Traits
     next_epoch: Callable[[], EpochParts | None] = lambda: None
     has_read_chain: Callable[[], bool] = lambda: True
+    has_ledgers: Callable[[], bool] = lambda: True
+    chain_stands: Callable[[], bool] = lambda: False
+    chain_is_live: Callable[[], bool] = lambda: False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -151,6 +154,9 @@ class PlacementService:
             traits=node.traits,
             next_epoch=node.next_epoch,
             has_read_chain=node.has_read_chain,
+            has_ledgers=node.has_ledgers,
+            chain_stands=node.chain_stands,
+            chain_is_live=node.chain_is_live,
             cut_off=cut_off,
             is_left_alone=cut_off.is_left_alone,
         )
@@ -384,6 +390,8 @@ class PlacementService:
     def _look_again(self, *, view_changed: bool) -> None:
         """Performs what the sound roles ask for, and then raises the first fault of another."""
         faults: list[Exception] = []
+        if self._local.standby.stands:
+            self._transcripts.prolong()
         if effects := self._core.look_again(view_changed=view_changed, faults=faults):
             self._perform(effects)
         self._tell_coordination()
@@ -590,7 +598,8 @@ class PlacementService:
             outcome = "conflict"
         except VeilError as error:
             log.warning("append %d of shard %d: %s", effect.sequence, effect.shard, error.message)
-        self._perform(self._core.on_append(effect.shard, effect.sequence, outcome))
+        if self._core.coordinator.shards.own.get((effect.shard, effect.sequence)) == effect.root:  # else it was given up
+            self._perform(self._core.on_append(effect.shard, effect.sequence, outcome))
 
     async def _take_turn(self, shard: Shard) -> None:
         """A registry that has no turns yet refuses: then it stays a race."""

@@ -10,7 +10,9 @@ import logging
 import os
 from collections import OrderedDict
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 from typing import Literal, NamedTuple, TypeVar
 
@@ -123,6 +125,15 @@ class Transcripts:
         oldest_s = self._clock.now_s() - self._retention_s()
         while self._files and next(iter(self._files.values())).at_s < oldest_s:
             self._remove(next(iter(self._files)))
+
+    def prolong(self) -> None:
+        """Makes all files last for half of the retention at least. A round cannot be audited before its leaves are appended."""
+        now_s, retention_s = self._clock.now_s(), self._retention_s()
+        ageing = takewhile(lambda name: 0 < retention_s / 2 < now_s - self._files[name].at_s, self._files)
+        for name in list(ageing):
+            self._files[name] = self._files.pop(name)._replace(at_s=now_s)
+            with suppress(OSError):  # then only a restart forgets it
+                os.utime(self._directory / name, (now_s, now_s))
 
     def _write(self, name: str, data: bytes) -> None:
         content = sha256(data) + data

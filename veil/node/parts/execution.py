@@ -122,6 +122,7 @@ def _placement(
             settings=replace(PRESETS[settings.preset], finality=settings.finality),
             next_epoch=lambda: keys.epochs.next_parts,
             has_read_chain=lambda: state.follower.caught_up,
+            chain_stands=lambda: state.follower.standstill is not None,
             traits=Traits(
                 priority=settings.priority,
                 cost=settings.cost,

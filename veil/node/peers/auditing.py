@@ -237,7 +237,8 @@ class Auditing:
             log.error("%s", error.message)
             gaps["bound"] = error.message
             bound = signed = None
-        transcript = self._kept(RoundId(bound.leaf.round), "coordinator", gaps) if bound is not None else None
+        known = bound or signed  # another node may have appended what this one decided
+        transcript = self._kept(RoundId(known.leaf.round), "coordinator", gaps) if known is not None else None
         return answer_with(bound, transcript, signed)
 
     def _kept(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
@@ -253,7 +254,7 @@ class Auditing:
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         """Raises Forbidden, NotFound."""
         answer = self._own_answer(Digest(decode(payload, AuditQuestion).leaf), {})
-        bound = answer.bound
+        bound = answer.bound or (answer.signed if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) else None)
         if bound is None:
             raise NotFound("no such leaf is known here")
         epoch = self._local.epoch.key_epoch if self._local.epoch else None
@@ -262,7 +263,7 @@ class Auditing:
         if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if decided else []):
             return encode(answer)
         self._access.check(AUDIT, peer, namespace)
-        return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=bound, transcript=None))
+        return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=answer.bound, transcript=None))
 
     # what is shown
 

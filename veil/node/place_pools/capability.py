@@ -89,7 +89,7 @@ class PlacePoolsCapability(Capability):
             self._pooled.discard(key)
 
     async def _make_pools(self) -> None:
-        if not self._has_news or not are_allowed(self._state.view):
+        if not self._has_news or not are_allowed(self._state.view) or self._state.follower.standstill is not None:
             return
         for _ in range(LOOKS_MAX):
             self._has_news = False

@@ -39,7 +39,7 @@ from veil.wire.placement.holders import (
     digest_of,
     name_of,
 )
-from veil.wire.placement.rounds import AnyBound, Leaf, Open
+from veil.wire.placement.rounds import AnyBound, Bound, Leaf, Open
 
 LISTEN_RENEWALS = 3
 """How many cadences a member that has just begun waits for nodes that do not answer its probes."""
@@ -182,7 +182,9 @@ class KnownHolders:
     def _has_ground(self, claim: ReplicaClaim) -> bool:
         if not is_plausible(self.local, claim.bound):
             return False
-        return self.endorser.may_adopt(claim.bound) or is_endorsed(self.local, claim) or self._is_winner(claim.leaf)
+        if self.endorser.may_adopt(claim.bound) or is_endorsed(self.local, claim):
+            return True
+        return (isinstance(claim.bound, Bound) or self.local.standby.log_may_lack()) and self._is_winner(claim.leaf)
 
     def _is_winner(self, leaf: Leaf) -> bool:
         """True if this member has just granted the replica to the leaf's node, and knows that no other node holds it."""

@@ -233,6 +233,13 @@ class ShardAppends:
         self._flight, self.last_own = None, 0
         return flight.sequence
 
+    def recall(self) -> tuple[list[WaitingLeaf], int | None]:
+        """Empties the queue and gives the append under way up. Returns the leaves that are still of use, and its sequence."""
+        new = [w for w in self.waiting if w.accepted.signed is None and w.base == self.news]
+        sequence = self._flight.sequence if self._flight else None
+        self._queue, self._flight = [], None
+        return [waiting for waiting in new if not self._expired(waiting, EXPIRY_MARGIN_S)], sequence
+
     def _landed(self, flight: _Flight) -> Appended:
         self._flight = None
         self.last_own, self.lost = flight.sequence, 0

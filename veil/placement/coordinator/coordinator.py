@@ -90,8 +90,10 @@ class Coordinator:
         self._parting: Effects = []
         """What is to be said yet of rounds that ended while nothing could be said."""
         self._appends: dict[Shard, ShardAppends] = {}
+        self._countersigner = countersigner
         self._signatures = Countersignatures(local, countersigner)
         self._unappended = Unappended(local, leases, self.shards)
+        self._switch_s = 0.0
         self._winners = Winners(local, leases)
         self._members = MemberOrder(local)
         self._conditions = Conditions(local, leases)
@@ -152,8 +154,7 @@ class Coordinator:
         effects = self.handover.view_changed()
         for shard, appends in self._appends.items():
             effects += self._landed(shard, appends.settle())
-        for shard in self._unappended.overdue():
-            self._add_signed(shard)
+        effects += self._switch_leaves()
         for entry in self.backlog.unheld():
             if entry.setting is not None:
                 self.backlog.reconsider(entry, self._setting(entry.wanted.key))
@@ -172,6 +173,8 @@ class Coordinator:
             effects += round.tick() + self._after(round)
         effects += self.groups.tick()
         self._append(self._signatures.overdue())
+        if self.local.now() >= self._switch_s and self.local.view.policy().has_channel:
+            effects += self._switch_leaves()
         for shard, appends in self._appends.items():
             if (sequence := appends.give_up()) is not None:
                 self.shards.own.pop((shard, sequence), None)
@@ -249,7 +252,7 @@ class Coordinator:
         """Binds the leaves that another coordinator has signed, unless a third has appended since they were decided."""
         shard, leaves = Shard(said.shard), self._signatures.on_countersignature(signer, said, signed)
         fresh = [leaf for leaf in leaves if self.shards.is_acting(shard) and leaf.waiting.base == self.shards.news(shard)]
-        return [effect for leaf in fresh for effect in self._won(leaf.bound, leaf.waiting.accepted)]
+        return [effect for leaf in fresh for effect in (KeepLeaf(leaf.bound), *self._won(leaf.bound, leaf.waiting.accepted))]
 
     def on_decline(self, signer: PeerId, decline: Decline, signed: Signed) -> Effects:
         """Takes a node's refusal of an offer or, later, of the binding itself."""
@@ -276,7 +279,9 @@ class Coordinator:
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
         before = self.leases.get(key)
         is_news = before is not None and before.status != renew.status
-        if (heard := self.leases.heard(sender, renew)) and acting:
+        if heard := self.leases.heard(sender, renew):
+            self._countersigner.heard(renew.bound.leaf)
+        if heard and acting:
             self._forget(key, moving=renew.moving)
             self._conditions.heard(key, renew.status)
             if renew.status.reason != reasons.WAITING_FOR_KEY:
@@ -361,7 +366,9 @@ class Coordinator:
             return []
         if not self._is_held(group[0]) and (hindrance := self.groups.hindrance(found)) is not None:
             return self._show_all(group, *hindrance) if hindrance[0] else []
-        if self._shard(shard).is_closed:
+        if obstacle := self._signatures.obstacle(found, [entry.wanted.key for entry in group]):
+            return self._show_all(group, reasons.CHAIN_STANDS, obstacle)
+        if self._shard(shard).is_closed and not self.local.standby.stands:
             return self._show_all(
                 group, reasons.APPENDING, "other coordinators keep appending first: waiting for a turn in the log"
             )
@@ -465,7 +472,7 @@ class Coordinator:
         return effects + self._next(shard)
 
     def _bind(self, shard: Shard, group: list[WaitingLeaf]) -> Effects:
-        """Binds the leaves by a second coordinator's signature where the cluster has a state channel, and else by the log."""
+        """Binds the leaves by a second coordinator's signature while a state channel is in use, and else by the log."""
         asked = self._signatures.ask(shard, self.shards.last_sequence(shard), group)
         for waiting in group if not asked else []:
             self._shard(shard).add(waiting)
@@ -581,7 +588,7 @@ class Coordinator:
             self._shard(shard_of(waiting.key.object_id)).add(waiting)
 
     def _next(self, shard: Shard) -> Effects:
-        if not self.shards.is_acting(shard):
+        if not self.shards.is_acting(shard) or (self.local.standby.stands and self.local.standby.signs()):
             return []
         if self._shard(shard).departs:
             self._add_signed(shard)
@@ -590,6 +597,26 @@ class Coordinator:
             if isinstance(effect, Append):
                 self.shards.own[shard, effect.sequence] = effect.root
         return effects
+
+    def _switch_leaves(self) -> Effects:
+        """Has the leaves that wait for an append signed while the chain stands, and else has overdue signed ones appended."""
+        self._switch_s = self.local.now() + self.local.settings.bound_retry_s
+        if self.local.standby.stands and self.local.standby.signs():
+            return [effect for shard in self._appends for effect in self._sign_instead(shard)]
+        for shard in self._unappended.overdue():
+            self._add_signed(shard)
+        return []
+
+    def _sign_instead(self, shard: Shard) -> Effects:
+        """An append that was sent may land after the standstill, and counts as another node's then."""
+        leaves, sequence = self._shard(shard).recall()
+        if sequence is not None:
+            self.shards.own.pop((shard, sequence), None)
+        won: dict[tuple[bytes, bytes], list[WaitingLeaf]] = {}
+        for waiting in leaves:
+            if not waiting.together and waiting.key in self.backlog and self._is_unheld(waiting.key):
+                won.setdefault((waiting.accepted.leaf.round, waiting.accepted.leaf.peer), []).append(waiting)
+        return [effect for group in won.values() for effect in self._bind(shard, group)]
 
     def _add_signed(self, shard: Shard) -> None:
         for waiting in self._unappended.of(shard, self._under_way()):
@@ -604,7 +631,7 @@ class Coordinator:
             log.info("round %s appended", bound.leaf.round.hex()[:8])
             kept = [KeepLeaf(one) for one in (accepted.signed, bound) if one is not None]
             effects += [*kept, *self._won(bound, accepted)]
-        if self.local.view.policy().has_channel and any(accepted.signed is None for accepted in appended.accepted):
+        if self.local.standby.log_may_lack() and any(accepted.signed is None for accepted in appended.accepted):
             self.shards.listen(shard)  # two others may have signed for another node, which the log does not show
         return effects + self._next(shard)
 

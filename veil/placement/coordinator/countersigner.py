@@ -3,6 +3,9 @@
 Two signatures make a binding, so the rule is each signer's own: in one term one leaf for a replica, and the journal has it before
 the signature leaves the node. Another one follows only when the signer itself has given the first one's holder up. A node that
 signs for another coordinator looks for itself whether the committee has decided so.
+
+While the chain stands no term ends, and no append is a way out. Then a leaf is also over once its holder has stopped, or was not
+heard for a lease since the signature and since this node's start.
 """
 
 import logging
@@ -18,10 +21,10 @@ from veil.placement.ports import SignedLeafRecord
 from veil.placement.rules.groups import is_trial
 from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
-from veil.types import ObjectId, PeerId, Shard, Term
+from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard, Term
 from veil.wire.merkle import root_of
 from veil.wire.placement.marks import MarkCountersign
-from veil.wire.placement.rounds import Countersign, Countersignature, Leaf, Open
+from veil.wire.placement.rounds import Bound, Countersign, Countersignature, Leaf, Open
 
 log = logging.getLogger(__name__)
 
@@ -31,17 +34,38 @@ class Countersigner:
         self.local = local
         self._signed = signed
         self._leases = leases
+        self._began_s = local.now()
+        self._unheard: dict[ReplicaKey, tuple[Digest, float]] = {}
+        """The signed leaves whose winners have not renewed yet, and until when they may."""
+
+    def heard(self, leaf: Leaf) -> None:
+        """Notes that the lease table knows from now on whether the leaf's node holds the replica."""
+        if (key := key_of(leaf)) in self._unheard and self._unheard[key][0] == hash_of(leaf):
+            del self._unheard[key]
+
+    def is_taken(self, key: ReplicaKey) -> bool:
+        """True if a node holds the replica by signatures, or may be about to."""
+        lease = self._leases.get(key)
+        is_awaited = key in self._unheard and self.local.now() < self._unheard[key][1]
+        return is_awaited or (lease is not None and not (lease.moving and isinstance(lease.bound, Bound)))
 
     def sign(self, shard: Shard, after: int, leaves: Sequence[Leaf]) -> Countersignature | None:
         """Signs ``leaves`` in the present term: all of them or, where it returns None, none."""
         term, hashes = self.local.ranking.term(), [hash_of(leaf) for leaf in leaves]
+        now, lease_s = self.local.now(), self.local.settings.lease_s
+        wanted = dict(zip(map(key_of, leaves), hashes, strict=True))
+        may_replace = self.local.standby.stands and now >= self._began_s + lease_s
+        vacant = [key for key in wanted if may_replace and not self.is_taken(key)]
         try:
-            wanted = {key_of(leaf): hashed for leaf, hashed in zip(leaves, hashes, strict=True)}
-            free = self._signed.sign(term, wanted, instead_of=set(self._leases.given_up.values()))
+            free = self._signed.sign(term, wanted, instead_of=set(self._leases.given_up.values()), vacant=vacant)
         except StorageUnavailable as error:
             log.error("this coordinator cannot countersign: %s", error.message)
             return None
-        return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes)) if free else None
+        if not free:
+            return None
+        self._unheard = {key: awaited for key, awaited in self._unheard.items() if now < awaited[1]}
+        self._unheard |= {key: (hashed, now + lease_s) for key, hashed in wanted.items()}
+        return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes))
 
     def on_countersign(self, sender: PeerId, request: Countersign | MarkCountersign) -> Effects:
         """Signs another coordinator's leaves. A refusal is silence: then they wait for their append."""
@@ -59,8 +83,8 @@ class Countersigner:
         read_commits(self.local, opened, inputs)
         shard, term, parts = Shard(opened.shard), Term(opened.term), self.local.parts_of(opened.epoch)
         ranks = self.local.ranking.coordinators(shard, term)
-        if not self.local.view.policy().has_channel or parts is None:
-            raise Untrusted("this cluster has no state channel, or this node does not have the round's key epoch")
+        if not self.local.standby.signs() or parts is None:
+            raise Untrusted("no state channel is in use, or this node does not have the round's key epoch")
         if term != self.local.ranking.term() or shard != shard_of(ObjectId(opened.object_id)):
             raise Untrusted("the round belongs to another term or shard")
         if sender != request.open.signer or sender not in ranks or self.local.peer not in ranks:

@@ -3,10 +3,11 @@
 Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. A node that begins to act
 knows nothing of the bindings that others made. It takes silence for an answer once every node has said what it holds
 (:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log shows that
-nobody else can have bound the replica: no append by another since the replica's template exists. With a state channel the log
-does not show that.
+nobody else can have bound the replica: no append by another since the replica's template exists. It does not show that while
+leaves are signed ahead of it.
 
-A node that is cut off begins anew when it is back: the committee may have decided without it.
+A node that is cut off begins anew when it is back: the committee may have decided without it. One that may have missed
+writes through the state channel does not act, or it would end replicas whose workloads it does not know yet.
 """
 
 from collections.abc import Collection, Iterable
@@ -82,7 +83,7 @@ class Shards:
             return False
         if self.local.now() >= watch.listen_until_s:
             return True
-        if self.local.view.policy().has_channel:
+        if self.local.standby.log_may_lack():
             return False
         return not any(self._is_foreign(row) for row in self._tails[shard].since(since_block))
 
@@ -152,8 +153,9 @@ class Shards:
         is_alone = self.local.is_left_alone()
         gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.liveness.gone(peer)}
         self._gone_since_s = {peer: self._gone_since_s.get(peer, now) for peer in gone}
+        has_ledgers = self.local.has_ledgers()
         for shard, watch in self._watches.items():
-            acts = shard in self._above and self._should_act(self._above[shard], now)
+            acts = has_ledgers and shard in self._above and self._should_act(self._above[shard], now)
             if acts and watch.acting_since_s is None:
                 watch.acting_since_s, watch.acting_since_block = now, self.local.view.finality("latest")
                 self.listen(shard)

@@ -1,7 +1,8 @@
 """Holds leaves that wait for a second coordinator's signature, where the cluster has a state channel.
 
 The shard's coordinators of other organisations are asked, and the first answer does. Without one in time the leaves wait for
-their append, as does a replica that was given to another node in this term already.
+their append, as does a replica that was given to another node in this term already. While the chain stands they
+are asked for again instead, until their reservations end.
 """
 
 from collections.abc import Sequence
@@ -14,6 +15,9 @@ from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_signed_apart
 from veil.placement.log.leaves import hash_of
+from veil.placement.rules.eligibility import Anchored
+from veil.placement.rules.groups import is_group
+from veil.placement.rules.ranking import shard_of
 from veil.types import Digest, PeerId, ReplicaKey, Shard, Term
 from veil.wire.merkle import proof_of
 from veil.wire.placement.rounds import Countersignature, Countersigned
@@ -62,12 +66,8 @@ class Countersignatures:
 
         Returns nothing when they have to be appended.
         """
-        proof, term = group[0].accepted.proof, self.local.ranking.term()
-        ranks = self.local.ranking.coordinators(shard, term)
-        others = [peer for peer in ranks if self._may_second(peer) and not self.local.liveness.gone(peer)]
-        if not self.local.view.policy().has_channel or self.local.peer not in ranks or not others:
-            return []
-        if proof is None or isinstance(proof, TakeoverProof):
+        proof, others = group[0].accepted.proof, self.seconds(shard)
+        if not others or proof is None or isinstance(proof, TakeoverProof):
             return []
         leaves = tuple(waiting.accepted.leaf for waiting in group)
         said = self._countersigner.sign(shard, after, leaves)
@@ -77,6 +77,27 @@ class Countersignatures:
         hashes, until_s = [hash_of(leaf) for leaf in leaves], self.local.now() + self.local.settings.countersign_s
         self._asked[Digest(said.root)] = _Asked(dict(enumerate(group)), hashes, said, self.local.sign(said), until_s)
         return [self.local.send(peer, request) for peer in others]
+
+    def seconds(self, shard: Shard) -> list[PeerId]:
+        """Returns the coordinators that could sign a leaf of this one now."""
+        ranks = self.local.ranking.coordinators(shard, self.local.ranking.term())
+        if not self.local.standby.signs() or self.local.peer not in ranks:
+            return []
+        return [peer for peer in ranks if self._may_second(peer) and not self.local.liveness.gone(peer)]
+
+    def obstacle(self, found: Anchored, keys: Sequence[ReplicaKey]) -> str:
+        """Returns why these replicas can get no node while the chain stands; empty if they can. A round would be wasted."""
+        if not self.local.standby.stands or found.envelope.trial:
+            return ""
+        if not self.local.standby.signs():
+            return "the chain stands, and the cluster has no state channel"
+        if is_group(found.envelope) or found.envelope.pool:
+            return "the chain stands, and replicas that start together need a block"
+        if not self.seconds(shard_of(found.object_id)):
+            return "the chain stands, and no coordinator of another organisation answers"
+        if any(map(self._countersigner.is_taken, keys)):
+            return "the chain stands, and the last node that was given this replica has not let go of it yet"
+        return ""
 
     def on_countersignature(self, signer: PeerId, said: Countersignature, signed: Signed) -> list[SignedLeaf]:
         """Makes bindings of the leaves with the first signature of another coordinator."""

@@ -27,8 +27,8 @@ class Unappended:
         self._shards = shards
 
     def overdue(self) -> set[Shard]:
-        """Returns shards with leaves that wait for no other; all that have any, where the cluster gives its channel up."""
-        ends, given_up = not self.local.view.policy().has_channel, self._leases.given_up
+        """Returns shards with leaves that wait for no other; all that have any, once leaves are no longer signed."""
+        ends, given_up = not self.local.standby.signs(), self._leases.given_up
         return {
             Shard(bound.shard)
             for bound in self._leases.unappended()

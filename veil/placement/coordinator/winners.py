@@ -50,7 +50,7 @@ class Winners:
         effects: Effects = []
         for key, lease in self._leases.all().items():
             waits = lease.status.reason == reasons.WAITING_FOR_KEY and key in self._proofs
-            waits = waits or (lease.status.reason == reasons.WAITING_FOR_HOLDER and self.local.view.policy().has_channel)
+            waits = waits or (lease.status.reason == reasons.WAITING_FOR_HOLDER and self.local.standby.log_may_lack())
             if (waits or not lease.renewed) and is_acting(shard_of(key.object_id)):
                 effects += self._tell(lease.bound, self._proofs.get(key))
         return effects

@@ -1,14 +1,14 @@
 """A replica is bound to a node by its leaf in the shard's log, or by two of the shard's coordinators signing that leaf.
 
-The second is for clusters with a state channel, on a chain whose blocks are slow. There a container starts as soon as a second
-coordinator has signed, and its leaf is appended later, together with others. The log stays the judge: an append that the signers
-did not know of outranks what they signed.
+The second is for clusters with a state channel, on a chain that is slow or stands (:mod:`veil.placement.log.standby`). There a
+container starts as soon as a second coordinator has signed, and its leaf is appended later, together with others. The log stays
+the judge: an append that the signers did not know of outranks what they signed.
 
 1. The round's coordinator signs the leaf and asks those of other organisations to countersign.
 2. A second coordinator signs if the partials show that winner's mark, it knows no other holder, the log is unchanged since the
    round opened, and it has signed no other live leaf for the replica in this term. It writes the leaf to its journal first.
 3. With one countersignature, members release the template's key and the winner starts the container.
-4. The leaf goes into the shard's next append, at the latest after 14 terms (half a day).
+4. The leaf goes into the shard's next append, at the latest after 14 terms (half a day); after a standstill, at once.
 
 Under faults:
 
@@ -28,6 +28,7 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
+from veil.placement.log.standby import always_signs
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.ranking import shard_of
@@ -52,8 +53,9 @@ def is_bound(local: Local, bound: AnyBound, *, final: bool = False, sound: bool 
     """
     if isinstance(bound, Bound):
         return leaf_is_appended(local, bound, final=final, sound=sound) and _may_stand(local, bound)
-    is_in_force = (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0
-    if final and compatibility.ENDORSEMENTS.is_in(local.view.policy().least_version):
+    is_in_force = (not final or local.standby.log_may_lack()) and _terms_left(local, bound) >= 0
+    policy = local.view.policy()
+    if policy.channel_standby or (final and compatibility.ENDORSEMENTS.is_in(policy.least_version)):
         is_in_force = is_in_force and is_signed_apart(local.view, bound.signers)
     return is_in_force and is_signed(local, bound, sound=sound)
 
@@ -69,7 +71,7 @@ def _may_stand(local: Local, bound: Bound) -> bool:
     """True if an appended leaf is in its own shard, and names a node that its workload admitted then.
 
     A coordinator can append what no round decided. Later changes of a namespace's list move no replica, so they do not count.
-    With a state channel the append can be half a day later than the binding, so there only the workload's own list counts.
+    Where leaves are always signed first, the append can be half a day later, so there only the workload's own list counts.
     """
     view, of = local.view, ObjectId(bound.leaf.object_id)
     if bound.shard != shard_of(of):
@@ -77,7 +79,7 @@ def _may_stand(local: Local, bound: Bound) -> bool:
     found, appended = anchored(view, of), view.log_at(bound.shard, bound.sequence)
     if found is None or found.generation != bound.leaf.generation or appended is None:
         return True
-    admitted = organisations_for(view, found.envelope, before=0 if view.policy().has_channel else appended.block)
+    admitted = organisations_for(view, found.envelope, before=0 if always_signs(view) else appended.block)
     return not admitted or is_among(view.nodes().by_peer.get(PeerId(bound.leaf.peer)), admitted)
 
 
@@ -111,7 +113,7 @@ def is_signed(local: Local, signed: Countersigned, *, sound: bool = False) -> bo
     shard, term = Shard(signed.shard), Term(signed.term)
     return (
         shard == shard_of(ObjectId(signed.leaf.object_id))
-        and all(local.ranking.has_coordinated(PeerId(signer), shard, term) for signer in signed.signers)
+        and all(local.ranking.may_have_signed(PeerId(signer), shard, term) for signer in signed.signers)
         and (sound or _is_sound(signed, local.cluster))
     )
 

@@ -23,6 +23,7 @@ from veil.errors import Untrusted, WireInvalid
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
+from veil.placement.log.standby import always_signs
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import Anchored, anchored, eligible
 from veil.placement.rules.groups import is_group
@@ -44,9 +45,8 @@ SMALL = Figures(cpu_milli=1000, memory_bytes=2 << 30, disk_bytes=4 << 30, gpu_co
 
 
 def are_allowed(view: ClusterView) -> bool:
-    """True if all nodes know takeovers. With a state channel a decision is faster, because its leaf waits for no block."""
-    policy = view.policy()
-    return compatibility.TAKEOVERS.is_in(policy.least_version) and not policy.has_channel
+    """True if all nodes know takeovers. Where leaves are always signed a decision is faster, because it waits for no block."""
+    return compatibility.TAKEOVERS.is_in(view.policy().least_version) and not always_signs(view)
 
 
 def can_take_over(envelope: Envelope) -> bool:

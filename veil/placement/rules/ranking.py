@@ -4,9 +4,13 @@ The seed and the members are those of the last block before the term, so that no
 no view of who is alive comes in: liveness only lets the next rank act. In a cluster that is younger than a term there is no
 such block yet; then the peers that are Active now are ranked, and any of them may append (readers then agree on what counts,
 which matters more than who acts).
+
+While the chain stands no term ends, and a leaf needs coordinators of two organisations. So with a channel on standby, *reserves*
+then follow the first ranks, until three organisations have one. They sign and stand in, but their appends never count.
 """
 
 import hashlib
+from collections.abc import Callable
 from functools import lru_cache
 
 from veil.placement.ports import ClusterView
@@ -36,7 +40,8 @@ def order(shard: Shard, term: Term, members: tuple[PeerId, ...], seed: bytes) ->
 class Ranking:
     """Computes the ranks as ``view`` shows them now: a reorg of a term's last block changes them."""
 
-    def __init__(self, view: ClusterView, cluster: ClusterId) -> None:
+    def __init__(self, view: ClusterView, cluster: ClusterId, chain_stands: Callable[[], bool] = lambda: False) -> None:
+        self._chain_stands = chain_stands
         self._view = view
         self._cluster = cluster
         self._coordinators: dict[tuple[Shard, Term], tuple[tuple[PeerId, ...], bytes, tuple[PeerId, ...]]] = {}
@@ -55,7 +60,23 @@ class Ranking:
         return order(shard, term, members, self._view.term_seed(term))
 
     def coordinators(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
-        """Returns the nodes whose messages and appends count, in the order in which they act."""
+        """Returns the nodes whose messages count, in the order in which they act."""
+        first = self._first_ranks(shard, term)
+        if not self._chain_stands() or not self._view.policy().channel_standby or term != self.term():
+            return first
+        return first + self._view.nodes().derived(("reserves", shard, term), lambda: self._reserves(shard, term, first))
+
+    def _reserves(self, shard: Shard, term: Term, first: tuple[PeerId, ...]) -> tuple[PeerId, ...]:
+        members = self._view.nodes().members
+        organisations = {members[peer].organisation for peer in first if peer in members}
+        reserves = []
+        for peer in order(shard, term, tuple(members), self._cluster):
+            if len(organisations) < COORDINATORS and members[peer].organisation not in organisations:
+                organisations.add(members[peer].organisation)
+                reserves.append(peer)
+        return tuple(reserves)
+
+    def _first_ranks(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
         members, seed = self._view.term_members(term), self._view.term_seed(term)
         known = self._coordinators.get((shard, term))
         if known is None or not members or known[0] is not members or known[1] != seed:
@@ -77,7 +98,12 @@ class Ranking:
             return False
         if not self._view.term_members(term):
             return (node := self._view.nodes().by_peer.get(peer)) is not None and node.proven
-        return peer in self.coordinators(shard, term)
+        return peer in self._first_ranks(shard, term)
+
+    def may_have_signed(self, peer: PeerId, shard: Shard, term: Term) -> bool:
+        """True if ``peer`` was among the first ranks, or may have been a reserve: the chain does not show who those were."""
+        may_be_reserve = self._view.policy().channel_standby and term <= self.term() and peer in self._view.nodes().members
+        return may_be_reserve or self.has_coordinated(peer, shard, term)
 
     def is_coordinator_of(self, peer: PeerId, object_id: ObjectId) -> bool:
         """True if ``peer`` may coordinate the object's shard in the present term."""
@@ -86,7 +112,7 @@ class Ranking:
     def counts(self, row: LogRow) -> bool:
         """True if an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
         known = self._view.nodes().by_peer
-        peers = self.coordinators(Shard(row.shard), row.term) if self._view.term_members(row.term) else known
+        peers = self._first_ranks(Shard(row.shard), row.term) if self._view.term_members(row.term) else known
         return any((node := known.get(peer)) is not None and node.proven and node.is_of(row.sender, row.block) for peer in peers)
 
     def _active(self) -> tuple[PeerId, ...]:

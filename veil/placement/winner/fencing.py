@@ -67,9 +67,9 @@ class ChainSight:
         self._block = -1
         self._since_s = self._moved_s = now_s
 
-    def look(self, block: int, now_s: float) -> None:
-        """Notes that ``block`` is the newest one here."""
-        if block != self._block:
+    def look(self, block: int, now_s: float, *, is_live: bool = False) -> None:
+        """Notes that ``block`` is the newest one here; with ``is_live``, that an idle chain has no later one."""
+        if block != self._block or is_live:
             if now_s - self._moved_s > self._gap_s:
                 self._since_s = now_s
             self._block, self._moved_s = block, now_s

@@ -413,8 +413,8 @@ class Holdings:
             return
         self._fence_due_s = now + FENCE_LOOK_S
         shards = {key: shard_of(key.object_id) for key, binding in self._held.items() if binding.state == "bound"}
-        if view_changed:
-            self._sight.look(self.local.view.finality("latest"), now)
+        if (is_live := self.local.chain_is_live()) or view_changed:
+            self._sight.look(self.local.view.finality("latest"), now, is_live=is_live)
             for shard in set(shards.values()):
                 self._tails.of(shard)
         for key, shard in shards.items():
@@ -479,7 +479,7 @@ class Holdings:
             self._put(key, held)
             self._capacity.confirm(key)
             progress.seen_s = self.local.now()
-            others = progress.held or (self.local.view.policy().has_channel and not signed)
+            others = progress.held or (self.local.standby.log_may_lack() and not signed)
             progress.sole_s = None if others else progress.seen_s
             return [*self._renewals.renew(held), *self._look_at_leaf(key, held)]
         return self._search_log(key) + self._want_template(key, binding)
@@ -504,7 +504,7 @@ class Holdings:
             if progress.signed is not None and not leaf_is_appended(self.local, bound):
                 self._put(key, replace(binding, bound=encode(progress.signed)))
             return []
-        if binding.state != "bound" and self.local.view.policy().has_channel:
+        if binding.state != "bound" and self.local.standby.log_may_lack():
             return []
         if isinstance(progress.proof, Bound) and leaf_is_appended(self.local, progress.proof):
             progress.signed = bound

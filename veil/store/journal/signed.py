@@ -16,9 +16,16 @@ class SignedLeaves:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def sign(self, term: Term, leaves: Mapping[ReplicaKey, Digest], *, instead_of: Collection[Digest] = ()) -> bool:
+    def sign(
+        self,
+        term: Term,
+        leaves: Mapping[ReplicaKey, Digest],
+        *,
+        instead_of: Collection[Digest] = (),
+        vacant: Collection[ReplicaKey] = (),
+    ) -> bool:
         """Take these for ``term``. False, and nothing is taken, when one of the replicas has another leaf in it, but for those of
-        ``instead_of``.
+        ``instead_of`` and of the ``vacant`` replicas.
 
         True again for the same leaves, so that a lost answer can be asked for anew.
         """
@@ -28,7 +35,7 @@ class SignedLeaves:
                 row = database.execute(
                     "SELECT leaf FROM signed_leaves WHERE object_id=? AND generation=? AND replica=? AND term=?", (*key, term)
                 ).fetchone()
-                if row is not None and row[0] != leaf and row[0] not in instead_of:
+                if row is not None and row[0] != leaf and row[0] not in instead_of and key not in vacant:
                     return False
             rows = [(*key, term, leaf) for key, leaf in leaves.items()]
             database.executemany("INSERT OR REPLACE INTO signed_leaves VALUES (?, ?, ?, ?, ?)", rows)

@@ -21,6 +21,7 @@ from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.effects import SendStatus
 from veil.placement.log.bindings import SIGNED_TERMS, is_bound, rank_of
 from veil.placement.log.leaves import make_bound
+from veil.placement.log.standby import SETTLE_LEASES
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.renewals import bound_of
 from veil.store.terms import TERM_BLOCKS
@@ -156,6 +157,20 @@ def test_another_leaf_is_signed_in_a_term_by_who_has_given_the_first_holder_up(t
     assert second.answer(other, first)
     third = msgspec.structs.replace(other, leaves=(leaf_of(table, proof, chosen[1], salt=b"u"),))
     assert second.answer(third, first) == [], "once: its holder was not heard yet"
+
+
+def test_on_standby_each_role_takes_signatures_only_if_it_finds_itself_that_the_chain_stands(table, first, second):
+    request, *_ = asked(table, first)
+    table.view.standby = True
+    assert second.answer(request, first) == []
+    second.local.standby.stands = True
+    assert second.answer(request, first)
+    signed = countersigned(table, request.leaves[0])
+    second.local.standby.look()
+    assert is_bound(second.local, signed, final=True), "what was under way goes on"
+    table.clock.time_s += SETTLE_LEASES * second.local.settings.lease_s
+    assert not is_bound(second.local, signed, final=True)
+    assert is_bound(second.local, signed), "a holder keeps its replica until the append"
 
 
 def test_in_the_next_term_another_leaf_may_be_signed(table, first):

@@ -212,7 +212,7 @@ def signs_anything(node):
     """Forgets what it has signed."""
     with_channel(node)
     all_ranks_act(node)
-    node.journal.signed.sign = lambda term, leaves, instead_of: True
+    node.journal.signed.sign = lambda term, leaves, **others: True
 
 
 def takes_silence_of_the_log(node):

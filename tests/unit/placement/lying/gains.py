@@ -34,12 +34,12 @@ class LyingWorld(FencedWorld):
     No replica ends here, so no place is left to a successor: ``taken_over`` has the liar's own takeovers, as openings by round.
     """
 
-    def __init__(self, seed, liar, least=compatibility.ENDORSEMENTS.since):
+    def __init__(self, seed, liar, least=compatibility.ENDORSEMENTS.since, *, nodes=6, standby=False):
         self.accused, self.shares, self.accepted, self.marks = set(), defaultdict(set), defaultdict(set), set()
         self.ran_before, self.stopped, self.taken_over = {}, set(), {}
         self.admitted = set()
         some = {"least": least, "sealed": True, "hourly": True, "capacity": ROOMY}
-        super().__init__(seed, nodes=6, replicas=(), evil=liar, **some)
+        super().__init__(seed, nodes=nodes, standby=standby, replicas=(), evil=liar, **some)
         self.liar = self.nodes[liar]
         self.pass_s(2)
 

@@ -15,7 +15,7 @@ from veil.store.rows import LogRow
 from veil.types import ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import InstanceStatus, Leaf, Offer, Renew, RenewReply
+from veil.wire.placement.rounds import Countersignature, Countersigned, InstanceStatus, Leaf, Offer, Renew, RenewReply
 from veil.wire.placement.takeovers import Takeover, TakeoverKeyRequest
 
 
@@ -51,6 +51,17 @@ def appends_a_leaf(world, workload):
     return bound
 
 
+def makes_up_a_leaf(world, workload):
+    """While the chain stands the leaf is signed as well, as if a second coordinator had been fooled."""
+    bound = appends_a_leaf(world, workload)
+    if not world.stands:
+        return bound
+    fields = {"shard": bound.shard, "term": world.liar.view.term(), "after": bound.sequence - 1, "root": bound.root}
+    signed = [node.core.local.sign(Countersignature(**fields)) for node in (world.liar, world.nodes[0])]
+    signers, signatures = zip(*((each.signer, each.signature) for each in signed), strict=True)
+    return Countersigned(leaf=bound.leaf, proof=bound.proof, signers=signers, signatures=signatures, **fields)
+
+
 def renews(world, bound, reason=""):
     local, key = world.liar.core.local, ReplicaKey(bound.leaf.object_id, 1, 0)
     renew = StatusRecord(
@@ -79,7 +90,7 @@ def calls_it_superseded(world, rank):
 
 def forges_a_later_leaf(world, rank):
     """Honest coordinators then tell the holder to stop, and place the replica again when the liar lets go."""
-    bound = appends_a_leaf(world, running(world, rank))
+    bound = makes_up_a_leaf(world, running(world, rank))
     for _ in range(4):
         renews(world, bound)
         world.pass_s(world.settings.renew_s)
@@ -187,7 +198,7 @@ def takes_over_with_its_own_leaf(world, rank):
 def claims_what_waits(world, rank):
     """Returns the workload, after its node has announced and renewed a made-up leaf as any holder does."""
     workload = waiting(world, rank)
-    bound, key = appends_a_leaf(world, workload), ReplicaKey(workload.id, 1, 0)
+    bound, key = makes_up_a_leaf(world, workload), ReplicaKey(workload.id, 1, 0)
     proofs = {"bound": encode(bound), "leaf": encode(bound.leaf), "resources": encode(workload.asked)}
     world.liar.journal.bindings.put(Binding(**key._asdict(), **proofs, state="bound", expires_s=0, workload="", namespace=""))
     world.liar.start()

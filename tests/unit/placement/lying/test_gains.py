@@ -157,3 +157,58 @@ def accepts_all_that_fits(node):
 )
 def test_the_ledger_shows_each_defence_that_is_missing(spoil, role, lie, gain):
     assert any(gain in gains(seed, role, lie, spoil) for seed in range(4))
+
+
+# one of three founders stops the chain on purpose
+
+OF_A_FOUNDER = [
+    *((rank, lie) for rank in range(3) for lie in (*AGAINST_HOLDERS, lies.claims_what_waits)),
+    *((0, lie) for lie in (*ABOUT_PLACES, lies.takes_over_with_its_own_leaf, lies.starves_the_holder, lies.forges_its_mark)),
+    (0, lies.offers_all_to_each),
+    (0, lies.offers_one_by_one),
+]
+
+
+def gains_by_a_standstill(seed, rank, lie, spoil=lambda node: None):
+    """The liar's transactions of that time are in the first block after it."""
+    world = LyingWorld(seed, MEMBER, nodes=3, standby=True)
+    for node in world.nodes:
+        spoil(node)
+    world.stand(noticed_s=0)
+    lie(world, rank)
+    world.pass_s(world.settings.lease_s)
+    world.stand(False)
+    world.pass_s(2 * world.settings.lease_s)
+    return world.gains()
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_founder_of_this_seed_gains_nothing_by_stopping_the_chain():
+    assert gains_by_a_standstill(FIRST_SEED, 0, lies.places_what_runs) == []
+    assert gains_by_a_standstill(FIRST_SEED, 1, lies.claims_what_waits) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("rank", "lie"), OF_A_FOUNDER, ids=named)
+def test_a_founder_gains_nothing_by_stopping_the_chain(rank, lie):
+    for seed in seeds(HISTORIES // 12):
+        assert gains_by_a_standstill(seed, rank, lie) == [], f"seed {seed}"
+
+
+def endorses_any_claim(node):
+    node.core.holders._is_winner = lambda leaf: True
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("spoil", "lie", "gain"),
+    [
+        (knows_no_holders, lies.places_what_runs, "SEALED: the key of a replica that ran elsewhere"),
+        (endorses_any_claim, lies.claims_what_waits, "SECRETS: a place that it has not won"),
+        (obeys, lies.retires_what_runs, "it stopped or doubled a replica"),
+        (accepts_all_that_fits, lies.offers_all_to_each, "NODE: how many replicas fit"),
+    ],
+    ids=named,
+)
+def test_the_ledger_shows_what_is_missing_during_a_standstill(spoil, lie, gain):
+    assert any(gain in gains_by_a_standstill(seed, 0, lie, spoil) for seed in range(4))

@@ -197,8 +197,10 @@ class MemorySigned:
     def __init__(self):
         self.leaves = {}
 
-    def sign(self, term, leaves, instead_of=()):
-        if any(self.leaves.get((term, key), leaf) not in (leaf, *instead_of) for key, leaf in leaves.items()):
+    def sign(self, term, leaves, instead_of=(), vacant=()):
+        if any(
+            self.leaves.get((term, key), leaf) not in (leaf, *instead_of) for key, leaf in leaves.items() if key not in vacant
+        ):
             return False
         self.leaves |= {(term, key): leaf for key, leaf in leaves.items()}
         return True
@@ -505,7 +507,7 @@ class StaticView:
         self.profile_name = "default"
         self.agreed = ""
         self.least = (0, 0, 0)
-        self.channel = False
+        self.channel = self.standby = False
         self.decisions_max = 10_000
         self.namespace_limit = 0
         self.fewest = 1
@@ -563,7 +565,8 @@ class StaticView:
             profile=self.profile_name or "default",
             least_version=self.least,
             finality=self.agreed,
-            channel=bytes(20) if self.channel else b"",
+            channel=bytes(20) if self.channel or self.standby else b"",
+            channel_standby=self.standby,
             decisions_per_candidate=self.decisions_max,
             min_candidates=self.fewest,
             replicas_per_hour=self.hourly,

@@ -93,9 +93,9 @@ class FencedWorld(World):
     def start(self, number):
         self.kept_down[number] = 0.0
 
-    def apply(self, name, replicas):
+    def apply(self, name, replicas, **more):
         """One more workload, as everybody reads it on the chain."""
-        workload = Workload(name, replicas, SMALL, self.peers[: len(self.key_epoch.committee)], self.key_epoch.threshold)
+        workload = Workload(name, replicas, SMALL, self.peers[: len(self.key_epoch.committee)], self.key_epoch.threshold, **more)
         self.workloads.append(workload)
         self.blobs |= workload.blobs
         self.keys += [ReplicaKey(workload.id, 1, index) for index in range(replicas)]
@@ -104,9 +104,10 @@ class FencedWorld(World):
                 node.view.add(*workload.rows(block=self.chain.number))
 
     def scale(self, workload, replicas):
-        """Fewer replicas of it, as everybody reads on the chain."""
+        """Another number of its replicas, as everybody reads on the chain."""
         workload.replicas, workload.scaled = replicas, workload.scaled + 1
-        self.keys = [key for key in self.keys if key.object_id != workload.id or key.replica < replicas]
+        self.keys = [key for key in self.keys if key.object_id != workload.id]
+        self.keys += [ReplicaKey(workload.id, 1, index) for index in range(replicas)]
         for node in self.nodes:
             node.view.add(*workload.rows())
 

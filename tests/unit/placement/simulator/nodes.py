@@ -132,7 +132,7 @@ class Chain:
 
     def mine(self):
         self.blocks.append([])
-        self.times.append(self.clock.time_s)
+        self.times.append(self.clock.now_s())
         pending, self.pending = self.pending, []
         if self.faster:
             self.hinder()
@@ -183,6 +183,12 @@ class LaggingView(StaticView):
     def term(self):
         return self.chain.term(self.block)
 
+    def terms_since(self, term):
+        """As in the projection, an hour without a block is no term."""
+        if not self.chain.hourly:
+            return super().terms_since(term)
+        return len({later for number in range(FIRST_BLOCK, self.block + 1) if (later := self.chain.term(number)) > term})
+
     def read(self):
         """Catch up; true when something is new."""
         self.block = self.chain.number
@@ -208,6 +214,7 @@ class Node:
         self.fetching = {}
         self.reports = Reports()
         self.life = 0
+        self.sees_standstill = False
         self.seen_dead = set()
         """Whom this node holds to be gone: views of that differ for a while."""
 
@@ -222,7 +229,7 @@ class Node:
         for workload in world.workloads:
             self.view.add(*workload.rows())
         self.view.decisions_max = world.decisions_max
-        self.view.least = world.least
+        self.view.least, self.view.standby = world.least, world.standby
         self.view.namespace_limit = world.namespace_limit
         self.view.read()
         local = Local(
@@ -232,6 +239,7 @@ class Node:
             clock=world.clock,
             random=DiceRandom(world.dice),
             liveness=self,
+            chain_stands=lambda: self.sees_standstill,
             settings=world.settings,
             epoch=parts_of(world.key_epoch, self.peer, world.encoding, random=dice.randbytes),
         )

@@ -75,7 +75,9 @@ class World:
         encoding=None,
         least=None,
         sealed=None,
+        standby=False,
     ):
+        self.standby, self.stands = standby, False
         self.encoding = encoding
         self.least = (
             least
@@ -252,7 +254,19 @@ class World:
             for index in range(w.replicas)
         ]
 
+    def stand(self, stands=True, *, noticed_s=3.0):
+        """The chain stops, or goes on with the transactions that waited. Each node notices that at a moment of its own."""
+        self.stands = stands
+        for node in self.nodes:
+            self.after(self.side_dice.uniform(0, noticed_s), self.notice, node)
+
+    def notice(self, node):
+        node.sees_standstill = self.stands
+
     def mine(self):
+        if self.stands:
+            self.after(self.block_s, self.mine)
+            return
         if self.chance(self.faults.reorg):
             for row in self.chain.reorg():
                 if self.dice.random() < 0.5:

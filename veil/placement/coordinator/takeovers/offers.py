@@ -93,7 +93,8 @@ class TakeoverOffers:
         """The keys of a template that was sealed in an earlier epoch come with its demand."""
         is_sealed = anchored_demand(self.local.view, found.object_id, epoch.epoch) is not None
         is_outgrown = self._outgrown.get(found.object_id) == found.generation
-        return is_sealed and not is_outgrown and are_allowed(self.local.view) and can_take_over(found.envelope)
+        can_be_appended = are_allowed(self.local.view) and not self.local.standby.stands
+        return is_sealed and not is_outgrown and can_be_appended and can_take_over(found.envelope)
 
     def _offer(self, found: Anchored, epoch: KeyEpoch) -> None:
         waiting, heir = self._waiting(found), found.object_id
