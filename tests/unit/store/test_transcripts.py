@@ -77,6 +77,18 @@ def test_what_is_older_than_the_retention_goes_also_what_was_kept_before_a_resta
     assert len(list((tmp_path / "transcripts").iterdir())) == 1
 
 
+def test_what_is_prolonged_outlasts_the_retention_and_a_restart(kept: Transcripts, tmp_path: Path, clock: HandClock) -> None:
+    kept.keep(a_round(1), "member", a_transcript(1))
+    for _ in range(12):
+        clock.time_s += TRANSCRIPT_RETENTION_S / 4
+        kept.prolong()
+    again = Transcripts(tmp_path / "transcripts", clock)
+    for is_kept in (True, False):
+        clock.time_s += TRANSCRIPT_RETENTION_S / 2 + (not is_kept)
+        again.prune()
+        assert (again.find(a_round(1), "member") is not None) is is_kept
+
+
 def test_the_retention_is_that_of_the_policy_of_the_moment(tmp_path: Path, clock: HandClock) -> None:
     retention_s = 100.0
     kept = Transcripts(tmp_path, clock, retention_s=lambda: retention_s)

@@ -18,7 +18,7 @@ from veil.types import PeerId, RoundId
 from veil.wire.codec import decode, encode
 from veil.wire.merkle import is_in, leaf_hash
 from veil.wire.peers.audits import AuditAnswer, AuditQuestion
-from veil.wire.placement.rounds import Bound, LeafBatch, Transcript
+from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 
 pytestmark = pytest.mark.looptime
 
@@ -30,10 +30,14 @@ class Scene:
         self.cluster = Cluster(tmp_path, nodes=4)
         self.cluster.key_epoch = key_epoch_of(self.cluster.peers[:3], 2)
 
-    async def __aenter__(self) -> "Scene":
-        await self.cluster.__aenter__()
+    async def place(self) -> Any:
         workload = await self.cluster.apply("web", 1)
         await self.cluster.all_bound(workload)
+        return workload
+
+    async def __aenter__(self) -> "Scene":
+        await self.cluster.__aenter__()
+        workload = await self.place()
         self.audits = [
             Auditing(
                 local=m.service.local,
@@ -95,6 +99,28 @@ async def test_a_member_gathers_everything_and_evaluates_again(scene: Scene) -> 
             assert len(report["checks"]) == 13
             assert (report["workload"], report["replica"], report["round"]) == ("team/web", 0, scene.round.hex())
             assert report["winner"]["node"] == scene.cluster.members[0].projection.node(scene.winner.peer).name
+
+
+class SignedScene(Scene):
+    """The replica is bound by signatures, and appended later."""
+
+    async def place(self) -> Any:
+        for member in self.cluster.members:
+            member.service.local.view.channel = True
+        workload = await super().place()
+        for member in self.cluster.members:
+            member.service.local.view.channel = False
+        (winner,) = (member for member in self.cluster.members if member.held())
+        await self.cluster.until(lambda: isinstance(read_bound(winner.service.bindings()[0].bound), Bound))
+        return workload
+
+
+async def test_a_coordinator_shows_its_round_although_another_node_appended_the_leaf(tmp_path: Path) -> None:
+    async with SignedScene(tmp_path) as scene:
+        auditor = scene.others()[0]
+        auditor.transcripts.keep_leaf(scene.leaf, scene.bound)
+        scene.audits[scene.coordinator.number]._own_bound = lambda leaf: None
+        assert (await scene.audit(auditor))["verdict"] == "agreed"
 
 
 async def test_a_member_that_is_shown_a_forged_transcript_names_the_coordinator(scene: Scene) -> None:

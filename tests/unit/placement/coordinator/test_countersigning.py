@@ -240,7 +240,7 @@ def test_nothing_is_signed_for_a_replica_that_another_node_holds(table, first, s
 
 
 def test_a_signature_that_the_disk_does_not_keep_is_not_given(table, first, second):
-    def full(term, leaves, instead_of):
+    def full(term, leaves, **others):
         raise StorageUnavailable("no space")
 
     request, *_ = asked(table, first)

@@ -40,6 +40,15 @@ def test_a_rollout_of_the_same_size_takes_a_decision_only_for_its_surge(replicas
     assert rolled_out(SuccessionWorld(), replicas, strategy) == decisions
 
 
+@pytest.mark.long(in_ci=True)
+def test_with_a_channel_on_standby_places_are_taken_over_except_while_the_chain_stands():
+    world = SuccessionWorld(standby=True)
+    for stands, decisions in ((False, 0), (True, 2), (False, 0)):
+        world.stand(stands)
+        world.pass_s(world.settings.lease_s)
+        assert rolled_out(world, 2, IN_PLACE) == decisions
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("world", "change"),

@@ -25,6 +25,7 @@ def test_a_leaf_whose_holder_is_given_up_makes_room_for_one_other(tmp_path: Path
     assert journal.signed.sign(Term(5), {ONE: LEAF})
     assert journal.signed.sign(Term(5), {ONE: OTHER}, instead_of={LEAF})
     assert not journal.signed.sign(Term(5), {ONE: Digest(b"n" * 32)}, instead_of={LEAF})
+    assert journal.signed.sign(Term(5), {ONE: Digest(b"n" * 32)}, vacant={ONE})
     journal.close()
 
 
