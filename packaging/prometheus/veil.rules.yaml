@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} cannot do its work: `veil doctor` says why"}
       - alert: VeilCondition
-        expr: veil_node_condition == 0
+        expr: veil_node_condition{condition!~"BlocksCome|ChainSynced"} == 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.condition }} of {{ $labels.node }} is False: `veil describe node {{ $labels.node }}`"}
@@ -28,9 +28,13 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} soon has no files left to open"}
 
-      # On a chain that makes no blocks while it rests, leave this one out.
+      - alert: VeilChainStands
+        expr: veil_chain_silent or on (instance) (veil_node_condition{condition="BlocksCome"} == 0)
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "The chain stands for {{ $labels.instance }}{{ with $labels.organisation }}, and {{ . }} is silent{{ end }}: `veil doctor` says what waits"}
       - alert: VeilChainBehind
-        expr: time() - veil_chain_applied_block_timestamp_seconds > 60
+        expr: veil_node_condition{condition="ChainSynced"} == 0
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} reads no new blocks: is its RPC endpoint away?"}

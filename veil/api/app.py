@@ -9,6 +9,7 @@ from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
+from veil.api.routes.doubts import LateWrites, marking_outdated
 from veil.api.routes.fits import FitRoutes
 from veil.api.routes.lending import LendingRoutes
 from veil.api.routes.objects import ObjectRoutes
@@ -23,9 +24,12 @@ from veil.api.routes.tokens import TokenRoutes
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     """Returns a fresh application with all routes. ``middlewares`` run inside the one that renders errors."""
     guard = Guard(backend.caller, backend.sources.authorizer, backend.sources.store, backend.closing)
+    late = LateWrites()
+    doubts = () if backend.caller.controllers else (marking_outdated(backend.sources.is_outdated), late.answer_in_time)
     app = web.Application(
-        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, guard.guard, with_remarks]
+        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, guard.guard, *doubts, with_remarks]
     )
+    app.on_cleanup.append(late.close)
     if backend.sources.lending is not None and not backend.caller.controllers:
         LendingRoutes(backend.sources.lending).add_to(app.router)
     for routes in (

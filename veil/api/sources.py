@@ -50,6 +50,8 @@ class ApiSources:
     """Returns the name of the node's organisation."""
     lacks: Callable[[], Sequence[str]] = tuple
     """Returns what the node needs to do its work and does not have, one line each."""
+    is_outdated: Callable[[], bool] = bool
+    """True while the node does not follow its chain, so that the store may be old."""
     pids: Callable[[], Mapping[str, int]] = dict
     """Returns the node's other processes, by name."""
     clock: Clock = field(default_factory=SystemClock)

@@ -72,6 +72,7 @@ class RegistryChain(OrganisationsClient):
             self.endpoints, registry, deploy_block=deploy_block, pace=self._pace, levels=levels, unproven=unproven
         )
         self._chain_id = 0
+        self._judge: Callable[[], Standstill | None] = lambda: None
         self.on_sent: Callable[[str, str], None] = lambda function, result: None
         """The client calls this with the result of each transaction to the registry: ``mined``, or the error's name."""
         self.on_forbidden: Callable[[Address, bytes], Awaitable[SentReceipt | None]] | None = None
@@ -81,10 +82,16 @@ class RegistryChain(OrganisationsClient):
         """Checks that the chain answers and the registry is there. Raises ChainUnavailable, ConfigInvalid."""
         await self.endpoints.start()
         many = {"to": self.registry, "data": "0x" + no_objects().hex()}
-        chain_id, code, taken = await self.endpoints.current().batch(
+        chain_id, code, taken = await self.endpoints.to_check().batch(
             [("eth_chainId", []), ("eth_getCode", [self.registry, "latest"]), ("eth_call", [many, "latest"])]
         )
-        self._chain_id = int(chain_id.value(str), 16)
+        served = int(chain_id.value(str), 16)
+        if self.endpoints.are_unchecked and served != self._chain_id:
+            raise ConfigInvalid(
+                f"VEIL_CHAIN_RPC leads to chain {served}, and this node started with the state of chain {self._chain_id}",
+                hint="correct VEIL_CHAIN_RPC, and restart the node",
+            )
+        self._chain_id = served
         if code.value(str) == "0x":
             raise ConfigInvalid(
                 f"there is no contract at {self.registry} on chain {self._chain_id}",
@@ -92,6 +99,20 @@ class RegistryChain(OrganisationsClient):
             )
         self._applying.takes_many = _is_known(taken)
         self.cluster = cluster_id(self._chain_id, self.registry)
+        self.endpoints.are_unchecked = False
+
+    def assume(self, chain_id: int) -> None:
+        """Names the cluster by the chain of an earlier start. Nothing is read or sent until :meth:`start` confirms it."""
+        self._chain_id, self.cluster = chain_id, cluster_id(chain_id, self.registry)
+        self.endpoints.are_unchecked = True
+
+    def heed(self, judge: Callable[[], Standstill | None]) -> None:
+        """Makes ``judge`` the source of :attr:`standstill`."""
+
+        async def ask() -> Standstill | None:
+            return judge()
+
+        self._judge, self._sender.ask_standstill = judge, ask
 
     async def close(self) -> None:
         await self._sender.close()
@@ -272,7 +293,7 @@ class RegistryChain(OrganisationsClient):
 
     @property
     def standstill(self) -> Standstill | None:
-        return None
+        return self._judge()
 
     @property
     def missing_levels(self) -> list[Finality]:

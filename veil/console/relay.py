@@ -47,7 +47,7 @@ async def pass_on(request: web.Request, node: Upstream) -> web.StreamResponse:
             return response
     except FAILURES as error:
         if response is None:
-            return refusal(503, node.away(error).message)
+            return refusal(503, node.away(error, is_write=request.method != "GET").message)
         if request.transport is not None:
             request.transport.abort()  # a proper end would make half an answer look whole
         return response

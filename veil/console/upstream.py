@@ -47,11 +47,12 @@ class Upstream:
         """A WebSocket's context manager. Raises FAILURES."""
         return self._session.ws_connect(self._url(target), protocols=protocols, headers=self._headers(source), max_msg_size=0)
 
-    def away(self, error: Exception) -> VeilError:
+    def away(self, error: Exception, *, is_write: bool = False) -> VeilError:
         """Which node does not answer, why, and what to do."""
         if isinstance(error, aiohttp.ClientConnectorCertificateError):
             return unavailable(self._config, error.certificate_error)
-        return unavailable(self._config, error)
+        was_asked = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+        return unavailable(self._config, error, open_end=is_write and was_asked)
 
     def _headers(self, source: str) -> dict[str, str]:
         try:

@@ -10,12 +10,13 @@ from veil.members_chain.programs.user import ROOT_WARNING, runs_as_root
 from veil.members_chain.status import advice_on, chain_status
 from veil.store.projection import Projection
 from veil.types import Obj
+from veil.wire.policy import names_channel
 
 
 def empty_report(cluster: str, founders: int) -> Obj:
     """``founders`` is how many organisations make the first keys; 0 where an administrator runs the registry."""
     parts: Obj = {"organisations": [], "witnesses": [], "chain": None, "keys": None, "spareMachines": None}
-    return {"cluster": cluster, "founders": founders, **parts, "survives": [], "next": []}
+    return {"cluster": cluster, "founders": founders, **parts, "channel": False, "survives": [], "next": []}
 
 
 async def add_chain(directory: Path, report: Obj) -> None:
@@ -38,6 +39,7 @@ async def add_chain(directory: Path, report: Obj) -> None:
 
 def add_members(report: Obj, projection: Projection) -> None:
     nodes = projection.members().values()
+    report["channel"] = names_channel(projection.policy())
     report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
     report["organisations"] = [
         {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
@@ -76,7 +78,7 @@ def add_survival(report: Obj) -> None:
     """The report has its chain and its keys."""
     keys = report["keys"] or {"members": 0, "threshold": 0}
     report["spareMachines"] = spare_machines(_validators(report), keys["members"], keys["threshold"])
-    report["survives"] = survival(_validators(report), keys["members"], keys["threshold"])
+    report["survives"] = survival(_validators(report), keys["members"], keys["threshold"], has_channel=report["channel"])
 
 
 def advice_for(report: Obj) -> list[str]:

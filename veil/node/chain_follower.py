@@ -29,6 +29,10 @@ CLOCK_OFF_MAX_S = 120
 """Between this node's clock and the timestamp of a block that just came. Blocks carry the time at which they were proposed; a
 development chain that mines at once runs ahead for a moment. Certificates, rounds and leases need minutes at worst."""
 
+STEADY_S = 10.0
+"""Old blocks say something of the clock only if they come at least so far apart, and their ages differ by less. The ages of
+blocks that a machine fetches after an absence shrink, and a block that ends a standstill may be the only old one."""
+
 
 class ChainFollower:
     """Keeps ``projection`` where ``chain`` is. :meth:`run` and :meth:`catch_up` never raise a VeilError.
@@ -50,8 +54,9 @@ class ChainFollower:
         self.error: VeilError | None = None
         self._heard_s = clock.monotonic_s()
         self._tip = projection.tip()
-        self._ahead_s = 0.0
-        """How far the newest block's timestamp was ahead of this node's clock when it came."""
+        self._steady: tuple[float, float] | None = None
+        """How far the blocks' timestamps are ahead of the monotonic clock when they come, and since when that is so."""
+        self.judge_live: Callable[[], bool] = lambda: False
         self.caught_up = False
         """Whether the projection has once been where the chain was: before that, absence from it means nothing."""
 
@@ -59,6 +64,11 @@ class ChainFollower:
     def standstill(self) -> Standstill | None:
         """Returns the chain's standstill once the projection has all that came before it; None while blocks come."""
         return self._chain.standstill if self.caught_up else None
+
+    @property
+    def is_live(self) -> bool:
+        """True if the projection is known to be current without a recent block. Only the members' chain can show that."""
+        return self.judge_live()
 
     @property
     def problem(self) -> str:
@@ -79,11 +89,15 @@ class ChainFollower:
         """Returns in words how this node's clock and the chain's differ; empty if they do not, or while :attr:`problem` says that
         nothing comes.
         """
-        if self.problem or abs(self._ahead_s) <= CLOCK_OFF_MAX_S:
+        if self.problem or self._steady is None:
             return ""
-        if self._ahead_s > 0:
+        lead_s, since_s = self._steady
+        ahead_s = lead_s + self._clock.monotonic_s() - self._clock.now_s()
+        if ahead_s > CLOCK_OFF_MAX_S:
             return f"blocks are dated over {CLOCK_OFF_MAX_S} s in the future: this node's clock is behind"
-        return f"the newest block is over {CLOCK_OFF_MAX_S} s old: this node's clock is ahead, or the RPC endpoint lags"
+        if ahead_s < -CLOCK_OFF_MAX_S and self._heard_s - since_s >= STEADY_S:
+            return f"new blocks are over {CLOCK_OFF_MAX_S} s old: this node's clock is ahead, or the RPC endpoint lags"
+        return ""
 
     async def run(self) -> None:
         """Follows the chain for ever. A chain that contradicts itself is shown as the problem, until blocks come again."""
@@ -121,5 +135,6 @@ class ChainFollower:
         self._heard_s = self._clock.monotonic_s()
         if tip is not None:
             metrics.APPLIED_BLOCK.set(tip.timestamp_s)
-            ahead_s = tip.timestamp_s - self._clock.now_s()
-            self._ahead_s = ahead_s if self.caught_up or ahead_s > 0 else 0.0  # older blocks are old
+            lead_s = tip.timestamp_s - self._heard_s
+            if self._steady is None or abs(lead_s - self._steady[0]) >= STEADY_S:
+                self._steady = lead_s, self._heard_s

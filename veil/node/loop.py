@@ -3,8 +3,10 @@
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 
+from veil.errors import ChainStands
 from veil.loops import RETRY_FIRST_S, RETRY_MAX_S
 from veil.work_queue import RetryPauses, WorkQueue
 
@@ -67,7 +69,8 @@ class LevelLoop:
             self._is_due = True
             return self._rested_s - began_s
         self._is_due = False
-        await self._work()
+        with suppress(ChainStands):  # no fault: a condition reports it, and a pause would hold up the loop's other work
+            await self._work()
         if self._rest_s:
             ended_s = clock.time()
             self._rested_s = ended_s + max(self._rest_s, min(REST_FACTOR * (ended_s - began_s), REST_MAX_S))

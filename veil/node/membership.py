@@ -139,7 +139,7 @@ class Membership:
     async def _publish(self) -> None:
         """Publishes a changed NodeInfo, once the registry's newest is known: what it says of journals must not be lost."""
         row = self._projection.node(self._identity.peer_id)
-        if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable:
+        if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable or self._chain.standstill:
             return
         wanted = self._info(row.info.sequence if row.info else 0)
         if (compared := (row.info, wanted, self._projection.policy())) == self._up_to_date:

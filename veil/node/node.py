@@ -13,18 +13,20 @@ from functools import partial
 
 from veil import traces
 from veil.api.access.tls import server_context
+from veil.chain.missing_blocks import MissingBlocks
 from veil.config import NodeSettings
 from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text
 from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
+from veil.node.conditions.standstill import StandstillWatch
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
 from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
-from veil.node.startup import until_available
+from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 from veil.types import Obj
 
@@ -63,16 +65,15 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
 
 
 async def _assemble(base: Foundation, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
-    """Waits for the chain, the signer and the runtime, then makes the parts. Returns None if ``stop`` is set first.
+    """Starts the chain's client and the runtime's, then makes the parts. Returns None if ``stop`` is set first.
 
     Unless it returns parts, it closes the foundation.
     """
     async with AsyncExitStack() as undo:
         undo.callback(base.journal.close)
         undo.push_async_callback(base.chain.close)
-        for start in (base.chain.start, base.signer.check, base.runtime.start_driver):
-            if not await until_available(start, stop):
-                return None
+        if not await start_chain(base, stop) or not await until_available(base.runtime.start_driver, stop):
+            return None
         undo.push_async_callback(base.runtime.close)
         parts = make_parts(base, words)
         undo.pop_all()
@@ -137,11 +138,39 @@ def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
     """Returns everything that runs for as long as the node does, by name."""
     return [
         *((loop.name, loop.run) for loop in parts.circles.loops.values()),
-        ("follow the chain", parts.state.follower.run),
-        ("catch up", partial(_catch_up, parts)),
+        ("follow the chain", partial(_follow, parts)),
         ("controllers", parts.upkeep.controllers.run),
         ("mesh changes", partial(_hear_mesh, parts, woken_by_mesh(duties.table))),
     ]
+
+
+async def _follow(parts: NodeParts) -> None:
+    await check_assumed_chain(parts.base, parts.state.follower)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(kept_up("read the chain", parts.state.follower.run))
+        await _catch_up(parts)
+        await kept_up("watch for a standstill", partial(_watch_standstills, parts))
+
+
+async def _watch_standstills(parts: NodeParts) -> None:
+    base, state = parts.base, parts.state
+
+    def changed() -> None:
+        parts.upkeep.channel.look()
+        parts.circles.wake(*parts.circles.loops)
+        parts.listeners.api.reset_watches()
+
+    watch = StandstillWatch(
+        directory=base.settings.directory,
+        blocks=MissingBlocks(base.chain.sender, base.clock),
+        projection=state.projection,
+        mesh=state.mesh,
+        clock=base.clock,
+        changed=changed,
+    )
+    base.chain.heed(watch.standstill)
+    state.follower.judge_live = watch.is_live
+    await watch.run()
 
 
 async def _catch_up(parts: NodeParts) -> None:

@@ -1,18 +1,82 @@
-"""A starting node waits for its chain and its container runtime, so the three can start in any order."""
+"""A node, its chain and its container runtime can start in any order.
+
+The node waits for its runtime. It waits for its chain only the first time: later it starts from its last state, and checks the
+chain when that answers.
+"""
 
 import asyncio
 import logging
 from collections.abc import Callable, Coroutine
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, wait_random_exponential
 
-from veil.errors import ChainUnavailable, RuntimeUnavailable, VeilError
+from veil.durable import replace_file
+from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, VeilError
+from veil.node.chain_follower import ChainFollower
+from veil.node.parts.foundation import Foundation
 
 log = logging.getLogger(__name__)
 
 START_RETRY_MAX_S = 5.0
 SAY_AGAIN_S = 30.0
+
+CHAIN_WAIT_S = 5.0
+"""How long a node that knows its chain waits for it, before it starts without."""
+
+CHECK_AGAIN_S = 2.0
+
+KNOWN_CHAIN = "known-chain"
+"""This file has the chain's id and the registry's address of the last start."""
+
+
+async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
+    """Starts the chain's client, or has it assume the known chain. Returns False if ``stop`` was set. Raises ConfigInvalid."""
+    path, chain = base.settings.directory / KNOWN_CHAIN, base.chain
+    known = _known_chain(path, chain.registry)
+    try:
+        async with asyncio.timeout(None if known is None else CHAIN_WAIT_S):
+            if not await until_available(partial(_check, base), stop):
+                return False
+    except (TimeoutError, ConfigInvalid) as error:
+        # An endpoint that is still fetching its chain has no registry yet.
+        if known is None or (isinstance(error, ConfigInvalid) and chain.chain_id != known):
+            raise
+        log.warning("starting without the chain, from this node's last state")
+        chain.assume(known)
+    if chain.chain_id != known:
+        try:
+            replace_file(path, f"{chain.chain_id} {chain.registry}\n".encode())
+        except OSError as error:
+            log.warning("%s: %s; the next start will wait for the chain", path, error.strerror)
+    return True
+
+
+async def check_assumed_chain(base: Foundation, follower: ChainFollower) -> None:
+    """Returns once the checks of a start have passed. Until then the follower shows why they fail."""
+    while base.chain.endpoints.are_unchecked:
+        try:
+            await _check(base)
+            follower.error = None
+        except VeilError as error:
+            follower.error = error
+            await asyncio.sleep(CHECK_AGAIN_S)
+
+
+async def _check(base: Foundation) -> None:
+    await base.signer.check()
+    await base.chain.start()
+
+
+def _known_chain(path: Path, registry: str) -> int | None:
+    """Returns the chain's id, if the last start had this registry."""
+    try:
+        chain_id, address = path.read_text().split()
+        return int(chain_id) if address.lower() == registry.lower() else None
+    except (OSError, ValueError):
+        return None
 
 
 async def until_available(start: Callable[[], Coroutine[Any, Any, None]], stop: asyncio.Event) -> bool:

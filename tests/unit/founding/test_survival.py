@@ -13,3 +13,8 @@ def test_the_weaker_part_counts(validators: int | None, members: int, threshold:
     assert spare_machines(validators, members, threshold) == spare
     assert survival(validators, members, threshold)[0].startswith("the loss of" if spare else "not yet")
     assert bool(witness_advice(validators)) == (validators == 3)
+
+
+def test_a_channel_carries_the_workloads_of_three_organisations_but_not_of_two() -> None:
+    assert survival(3, 3, 2, has_channel=True)[0] == "the loss of any one machine, for workloads"
+    assert survival(2, 2, 2, has_channel=True) == survival(2, 2, 2)

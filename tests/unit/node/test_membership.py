@@ -35,6 +35,8 @@ pytestmark = pytest.mark.looptime
 class Published:
     """Counts what reaches the chain; with ``away`` nothing does."""
 
+    standstill = None
+
     def __init__(self, world: World) -> None:
         self.cluster = world.chain.cluster
         self.infos: list[NodeInfo] = []
@@ -192,19 +194,17 @@ async def test_it_catches_up_says_so_and_notices_silence(world: World) -> None:
     ("ahead_s", "said"), [(0, ""), (-100, ""), (100, ""), (121, "clock is behind"), (-121, "clock is ahead")]
 )
 async def test_a_clock_that_differs_from_the_chains_is_noticed(world: World, ahead_s: int, said: str) -> None:
-    class BesideTheChain(LoopClock):
-        def now_s(self) -> float:
-            tip = world.projection.tip()
-            return (tip.timestamp_s if tip else 0) - ahead_s
-
-    follower = ChainFollower(world.chain, world.projection, BesideTheChain())
+    clock = LoopClock(start_s=1 - ahead_s - asyncio.get_running_loop().time())
+    follower = ChainFollower(world.chain, world.projection, clock)
     assert follower.clock_problem == "", "nothing was heard yet"
     task = asyncio.create_task(follower.run())
     await world.chain.register_node(world.identity.peer_id, OPERATOR)
     await follower.catch_up()
     assert follower.clock_problem == "" or ahead_s > 0, "what was there before may be old"
-    world.ledger.mine()
-    await asyncio.sleep(1)
+    for number in range(12):
+        await asyncio.sleep(1)
+        assert follower.clock_problem == "" or ahead_s > 0 or number > 5, "so may blocks that are fetched after an absence"
+        world.ledger.mine()
     assert said in follower.clock_problem
     assert bool(said) == bool(follower.clock_problem)
     await asyncio.sleep(SILENCE_MAX_S + 1)

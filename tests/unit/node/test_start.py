@@ -19,8 +19,9 @@ from veil.wire.needs import ContainerResources
 
 
 @pytest.fixture
-def base(monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
+def base(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
     made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler())
+    made.settings.directory = tmp_path
     monkeypatch.setattr(node, "make_foundation", lambda settings: made)
     yield made
     logging.getLogger().removeHandler(made.faults)

@@ -73,7 +73,7 @@ def _fixed_records() -> Iterator[None]:
     council.invitations.return_value = [invitation]
     council.organisations.return_value = [CLINIC]
     council.tallies.return_value = [CallVotes(call=ContractCall(SOMEBODY, b"call"), votes=(SOMEBODY,), needed=2, round=0)]
-    projection = Mock(organisations=lambda: [CLINIC, WITNESS], members=lambda: {SEAT.peer: SEAT})
+    projection = Mock(policy=bytes, organisations=lambda: [CLINIC, WITNESS], members=lambda: {SEAT.peer: SEAT})
     chain, status = AsyncMock(encode=Mock()), _chain_status()
     client = MagicMock()
     client().__enter__().list.return_value = {"items": [key_epoch(1, "Active", EPOCH)]}

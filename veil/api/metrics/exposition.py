@@ -21,6 +21,7 @@ from veil.api.kubernetes.use import UseSource
 from veil.api.metrics.backups import backup_metrics
 from veil.api.metrics.processes import processes
 from veil.errors import VeilError
+from veil.manifest.values.standstill import standstill_field
 from veil.objects.nodes import SEEN_BY_ALL
 from veil.store.objects import ObjectStore
 from veil.store.rows import MEMBER_STATUSES
@@ -100,6 +101,12 @@ class Metrics(Collector):
                 if value in _STATES:
                     conditions.add_metric([node["metadata"]["name"], kind], _STATES[value])
         yield conditions
+        silent = GaugeMetricFamily(
+            "veil_chain_silent", "1 for each silent organisation while the chain stands.", labels=["organisation"]
+        )
+        for name in standstill_field(self._store.list("Node")).get("silent", ()):
+            silent.add_metric([name], 1)
+        yield silent
         yield _counts("veil_mesh_members", "Members by what SWIM says of them here.", "state", members)
 
     def _instances(self) -> Iterator[Metric]:

@@ -33,6 +33,7 @@ async def reach(endpoints: Endpoints, ask: Callable[[Rpc], Awaitable[T]], *, cal
 
     An endpoint that is away is left, so that the next attempt asks another where there is one.
     """
+    endpoints.require_checked()
     now = asyncio.get_running_loop().time
     begun_s, left = now(), dict[Rpc, float]()
     try:

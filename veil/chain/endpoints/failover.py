@@ -105,6 +105,8 @@ class Endpoints:
         alone = len(set(urls)) == 1
         self._all = [_EndpointState(_only(url) if alone else Rpc(url)) for url in dict.fromkeys(urls)]
         self._used = self._all[0]
+        self.are_unchecked = False
+        """True while the endpoints still have to show that they serve the right chain. Nothing else is asked of them then."""
         self._forks = 0
         self._dispute = ""
         self._watching: asyncio.Task[None] | None = None
@@ -130,8 +132,20 @@ class Endpoints:
         return [*found, self._dispute] if self._dispute else found
 
     def current(self) -> Rpc:
-        """Returns the endpoint to use now, for anything that can be repeated with another."""
+        """Returns the endpoint to use now, for anything that can be repeated with another. Raises ChainUnavailable."""
+        self.require_checked()
         return self._used.rpc
+
+    def to_check(self) -> Rpc:
+        """Returns the current endpoint, also while :attr:`are_unchecked`."""
+        return self._used.rpc
+
+    def require_checked(self) -> None:
+        """Raises ChainUnavailable while :attr:`are_unchecked`."""
+        if self.are_unchecked:
+            raise ChainUnavailable(
+                "this node has not reached its chain since it started", hint="it keeps trying; `veil doctor` says why it fails"
+            )
 
     def trusted(self) -> Rpc:
         """Returns the current endpoint, for answers that are believed.
@@ -140,7 +154,7 @@ class Endpoints:
         """
         if self._dispute:
             raise HeadMismatch(self._dispute, hint=RPC_HINT)
-        return self._used.rpc
+        return self.current()
 
     def leave(self, rpc: Rpc, complaint: str, *, lied: bool = False) -> bool:
         """Switches to another endpoint than ``rpc``. Returns False if there is no better one."""

@@ -4,10 +4,19 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Generic, TypeVar
 
-from veil.errors import ChainUnavailable
+from veil.errors import ChainUnavailable, DeadlineExceeded
 
 Question = TypeVar("Question")
 Reply = TypeVar("Reply")
+
+MAY_BE_MINED = (
+    "the outcome is unknown, because it may still be mined: when `veil doctor` shows that blocks come, look at what you wanted "
+    "to change (`veil get`, `veil status`) before you repeat it"
+)
+
+
+class ClientClosed(DeadlineExceeded, ChainUnavailable):
+    """The client was closed while a caller waited, whose transaction may have left."""
 
 
 class Batcher(Generic[Question, Reply]):
@@ -74,6 +83,4 @@ def _give(wanted: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: S
 
 def closed() -> ChainUnavailable:
     """Returns the error that waiting callers get when a client of the chain is closed."""
-    return ChainUnavailable(
-        "this client of the chain was closed", hint="what was sent may still be mined: check the chain before you repeat it"
-    )
+    return ClientClosed("this client of the chain was closed", hint=MAY_BE_MINED)

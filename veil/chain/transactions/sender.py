@@ -11,17 +11,18 @@ import asyncio
 import bisect
 import contextlib
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 
 from veil.chain import reverts
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
-from veil.chain.transactions.batching import Batcher, closed
+from veil.chain.standstill import Standstill
+from veil.chain.transactions.batching import MAY_BE_MINED, Batcher, closed
 from veil.chain.transactions.flight import GAP_FILLS_MAX, Flight
 from veil.chain.transactions.judgement import NonceTaken, NotTaken, OneAtATime, TooCheap
 from veil.chain.transactions.receipts import RpcReceipt, SentReceipt
-from veil.chain.transactions.replacements import Replacements
+from veil.chain.transactions.replacements import GAS_FOR_NOTHING, Replacements
 from veil.chain.transactions.sending import NONCE_ATTEMPTS, TransactionBatches, TransactionRequest, with_margin
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, DeadlineExceeded, Refused, VeilError
@@ -54,6 +55,10 @@ LOOKED_AFTER = 32
 """How many of the waiting transactions are looked after, lowest nonces first: the others cannot be mined before those."""
 
 
+async def _no_standstill() -> Standstill | None:
+    return None
+
+
 class Sender:
     """Sends the transactions of one key. A process needs one; several work too, they only race."""
 
@@ -83,6 +88,31 @@ class Sender:
         self._landed_s = float("-inf")
         """When a waiting transaction, or one before it, was last mined."""
         self._closed = False
+        self.ask_standstill: Callable[[], Awaitable[Standstill | None]] = _no_standstill
+        """While this returns a standstill, no transaction leaves, and no caller waits for one that has left."""
+
+    @property
+    def is_waiting(self) -> bool:
+        """True if a caller waits for a transaction to be mined."""
+        return bool(self._waiting)
+
+    async def require_blocks(self) -> None:
+        """Raises ChainStands during a standstill."""
+        if (standstill := await self.ask_standstill()) is not None:
+            raise standstill.refusal()
+
+    async def send_empty(self) -> None:
+        """Hands over a transaction that changes nothing, also during a standstill, and does not wait for it."""
+        nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
+        with contextlib.suppress(OneAtATime):
+            self._replacements.adopt(await self._batches.send(nothing))
+
+    async def tend_pool(self) -> bool:
+        """True if the pool has a transaction of this account. Raises its fees if no caller does: they may be why it waits."""
+        used, free = await self._nonces()
+        if not self._waiting:
+            await self._replacements.clear(range(used, free))
+        return used < free
 
     def limit_fees(self, fee_max_wei: int | None) -> None:
         """Sets the most that one transaction may cost (VEIL_CHAIN_FEE_MAX); None for the default."""
@@ -105,11 +135,12 @@ class Sender:
     ) -> SentReceipt:
         """Sends a transaction, and returns its receipt once it is mined and has succeeded.
 
-        Raises the contract's error (:mod:`veil.chain.reverts`), ChainUnavailable, DeadlineExceeded (it may still be mined),
-        Refused (no ether, or too expensive). ``left`` is called when the endpoint has it.
+        Raises the contract's error (:mod:`veil.chain.reverts`), ChainUnavailable, ChainStands, Refused (no ether, or too
+        expensive), and DeadlineExceeded, after which alone it may still be mined. ``left`` is called when the endpoint has it.
         """
         request, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
         for _ in range(NONCE_ATTEMPTS):
+            await self.require_blocks()
             flight = await self._leave(request)
             left()
             receipt = await self._wait(flight)
@@ -163,8 +194,10 @@ class Sender:
         self._replacements.forget(flight.nonce)
         try:
             receipt = await self._watch(flight)
-        except BaseException:
+        except BaseException as error:
             self._replacements.adopt(flight)
+            if isinstance(error, VeilError) and not isinstance(error, DeadlineExceeded):
+                raise DeadlineExceeded(f"transaction {flight.hash} was sent, and {error.message}", hint=MAY_BE_MINED) from error
             raise
         finally:
             self._waiting.remove(flight.nonce)
@@ -175,7 +208,7 @@ class Sender:
 
     async def _watch(self, flight: Flight) -> RpcReceipt | None:
         pause, left_s = POLL_FIRST_S, self._clock.monotonic_s()
-        checked = left_s
+        checked = asked = left_s
         while True:
             await asyncio.sleep(pause)
             pause = min(pause * POLL_GROWTH, POLL_LAST_S)
@@ -193,11 +226,14 @@ class Sender:
                             return receipt
                 if first and now <= deadline and self._replacements.is_due(flight):
                     await self._replacements.raise_fees(flight)
+            if asked + self._check_every_s < now:
+                asked = now
+                if (standstill := await self.ask_standstill()) is not None:
+                    raise DeadlineExceeded(f"transaction {flight.hash} was sent, and {standstill}", hint=MAY_BE_MINED)
             if now > deadline:
                 why = f"; its fees were not raised: {flight.not_replaced}" if flight.not_replaced else ""
                 raise DeadlineExceeded(
-                    f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s{why}",
-                    hint="it may still be mined: check the object before you repeat it",
+                    f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s{why}", hint=MAY_BE_MINED
                 )
 
     @contextlib.contextmanager

@@ -15,6 +15,7 @@ from veil.cli.connection import NodeConnection
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.output import columns, dump
 from veil.errors import Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
+from veil.manifest.values.standstill import standstill_condition
 
 _COLOURS = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "red"}
 
@@ -91,7 +92,7 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
         yield CheckResult(
             "version", Level.WARN, f"this is {__version__}, the node is {version}", "use the same version on both sides"
         )
-    yield from of_blocks
+    yield from (result for result in of_blocks if result.check != "blocks" or not standstill_condition(nodes))
     yield from node_checks.findings(nodes)
     yield from node_checks.of_next_epoch(epochs, nodes)
     yield from of_lending

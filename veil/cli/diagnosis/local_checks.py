@@ -27,6 +27,7 @@ from veil.gitops.render.install import PINNED
 from veil.gitops.render.programs import RenderPrograms
 from veil.identity import Identity, peer_id_text
 from veil.lending.stored import read_terms
+from veil.members_chain.files import ChainFiles
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
@@ -173,7 +174,7 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Chec
     else:
         text = f"there is no contract at {settings.contract} on chain {number}"
         found.append(CheckResult("contract", Level.FAIL, text, "check VEIL_CONTRACT_ADDRESS and VEIL_CHAIN_RPC", untrusted=True))
-    return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16))]
+    return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16), settings)]
 
 
 def _finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
@@ -183,13 +184,15 @@ def _finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
     return CheckResult("finality", Level.OK, f"placements start once their block is {level}: now {number}")
 
 
-def _age(age_s: float) -> CheckResult:
+def _age(age_s: float, settings: NodeSettings) -> CheckResult:
     if age_s < -CLOCK_OFF_MAX_S:
         text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
         return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
+    if ChainFiles(settings.directory).genesis.exists():  # an idle members' chain makes few blocks
+        return CheckResult("clock", Level.OK, "the newest block is not in this machine's future")
     if age_s > SILENCE_MAX_S:
-        text = f"the newest block is {age_s:.0f} s old: the chain is quiet, the endpoint lags, or this clock is ahead"
-        return CheckResult("clock", Level.WARN, text, "compare another RPC endpoint; set the machine's clock (NTP)")
+        text = f"the newest block is {age_s:.0f} s old: the chain is quiet or stands, the endpoint lags, or this clock is ahead"
+        return CheckResult("clock", Level.WARN, text, "see BlocksCome and ClockRight, or compare another RPC endpoint")
     return CheckResult("clock", Level.OK, "the newest block is fresh by this machine's clock")
 
 

@@ -39,6 +39,8 @@ class CheckResult(NamedTuple):
 ADVICE = {
     "Registered": "have the node registered and approved",
     "ChainSynced": "check that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
+    "BlocksCome": "start each silent machine, or its service veil-chain. If one is lost for good, all others run `veil chain "
+    "recover`. On an outside chain, ask its operators or use another RPC endpoint (docs/how-to/work-with-a-machine-off.md)",
     "ChainEndpointsAgree": "remove the named RPC endpoint from VEIL_CHAIN_RPC, or add a third one to find the wrong one",
     "BlocksFinal": finality.HINT,
     "Funded": "send ether to the account that the message names",

@@ -18,6 +18,7 @@ from veil.cli.examples import examples
 from veil.cli.instance_names import instance_called
 from veil.cli.output import dump
 from veil.manifest.values.conditions import StatusCondition, conditions_of, find_condition
+from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT, standstill_condition
 from veil.types import Obj
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         where = connection.namespace(namespace)
         with connection.client() as client:
             diagnoses = [_with_notes(client, where, diagnosis) for diagnosis in _diagnoses(client, target, where)]
+            diagnoses = _with_standstill(client, diagnoses)
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
@@ -299,6 +301,25 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED, Cause.BUDGET_SPENT):
         return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
+
+
+def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> list[Diagnosis]:
+    """Adds the node's condition while the chain stands. Waiting is then no advice for a placement that needs a block."""
+    from veil.client.kinds import NODES
+    from veil.errors import Forbidden
+
+    try:
+        node = next((node for node in client.list(NODES)["items"] if standstill_condition([node])), None)
+    except Forbidden:
+        return diagnoses
+    if node is None:
+        return diagnoses
+    standstill, advised = _diagnosis("Node", node, BLOCKS_COME, standstill_condition([node])), []
+    for diagnosis in diagnoses:
+        waits = diagnosis.cause in (Cause.IN_PROGRESS, Cause.NODE_LOST) and diagnosis.condition in ("Placed", "Progressing")
+        is_stuck = waits and standstill.reason == WORKLOADS_WAIT
+        advised.append(diagnosis._replace(todo=f"It waits for the chain: see {BLOCKS_COME}.") if is_stuck else diagnosis)
+    return [*advised, standstill]
 
 
 def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:

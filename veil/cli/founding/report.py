@@ -17,6 +17,7 @@ from veil.founding.answers import members_answers, read_answers
 from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
 from veil.founding.survival import TWO_ORGANISATIONS
 from veil.manifest.values.conditions import StatusCondition, conditions_of
+from veil.manifest.values.standstill import standstill_condition
 from veil.members_chain.files import ChainFiles
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.types import Obj
@@ -59,6 +60,8 @@ async def _add_keys(directory: Path, report: Obj) -> None:
     with BlockingClient(unix_config(directory / "api.sock")) as client:
         node, epochs = own_node(client.list(NODES)["items"]), client.list(KEYEPOCHS)["items"]
     add_keys(report, epochs)
+    if standstill := standstill_condition([node]):
+        report["next"].insert(0, f"all members: {standstill['message']}")
     are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
     report["next"] += [f"this node: {said}" for said in unmet(node, (*NEEDED, *OF_KEYS) if are_due else NEEDED)]
 

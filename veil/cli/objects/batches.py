@@ -12,7 +12,7 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.output import print_error, progress
-from veil.errors import DeadlineExceeded, NodeUnavailable, Refused, Unanswered, Unavailable, Untrusted, VeilError
+from veil.errors import ChainStands, DeadlineExceeded, NodeUnavailable, Refused, Unanswered, Unavailable, Untrusted, VeilError
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -124,6 +124,8 @@ class _Group(Generic[T, R]):
         self._ends: list[SimpleQueue[_Ended[R]]] = [SimpleQueue() for _ in items]
         self._begun = Counter[int]()
         self._in_vain = 0
+        self._unknown: dict[int, Exception] = {}
+        """The errors of tries that may still take effect. A later try that fails does not change that."""
 
     @property
     def is_in_vain(self) -> bool:
@@ -150,6 +152,7 @@ class _Group(Generic[T, R]):
                 with suppress(Empty):
                     if (result := end.get_nowait().result) is not None:
                         tell(result)
+            click.echo("the node goes on with the requests that it has received: `veil get` shows their outcome", err=True)
             raise
 
     def _await(self, number: int, before: int, count: int) -> _Ended[R]:
@@ -169,20 +172,26 @@ class _Group(Generic[T, R]):
             while True:
                 number = self._waiting.popleft()
                 if self.is_in_vain:
-                    self._ends[number].put(_Ended())
+                    self._ends[number].put(_Ended(error=self._unknown.get(number)))
                     continue
                 self._begun[number] += 1
                 try:
                     ended = _Ended(result=self._work(client, self.items[number]))
                 except Exception as error:  # noqa: BLE001 - raised where the results are heard
                     ended = _Ended(error=error)
+                if isinstance(ended.error, DeadlineExceeded):
+                    self._unknown[number] = ended.error
                 if self._is_worth_another_try(ended.error, self._begun[number]):
                     self._waiting.append(number)
+                elif ended.error is not None:
+                    self._ends[number].put(_Ended(error=self._unknown.get(number, ended.error)))
                 else:
                     self._ends[number].put(ended)
 
     def _is_worth_another_try(self, error: Exception | None, begun: int) -> bool:
         """True if the item gets another try after the others, which may take long enough for the part that was slow or away."""
+        if isinstance(error, ChainStands):  # it comes at once, and other objects may need no block
+            return False
         self._in_vain = self._in_vain + 1 if isinstance(error, Unavailable) else 0
         behind_the_node = isinstance(error, Unavailable) and not isinstance(error, NodeUnavailable)
         return behind_the_node and len(self.items) > 1 and begun < self._deed.tries and not self.is_in_vain

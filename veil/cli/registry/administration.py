@@ -186,6 +186,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
             yield unsigned
         return
     from veil.chain.client import RegistryChain
+    from veil.cli.chain.standstill import standstill_at
     from veil.errors import ConfigInvalid
     from veil.types import Address
 
@@ -199,6 +200,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
         )
     chain = RegistryChain(settings.rpc_urls, Address(settings.contract), signer, deploy_block=settings.contract_block)
     chain.sender.limit_fees(settings.chain_fee_max_wei)
+    chain.sender.ask_standstill = partial(standstill_at, settings.directory, chain.endpoints)
     try:
         await chain.start()
         async with _voting(chain):

@@ -51,7 +51,7 @@ class JointOptions:
 
 async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) -> tuple[Dealt, Path]:
     """Begins or resumes the ceremony, and returns what it made and where that is."""
-    async with _site(directory, options.patience_s) as (site, projection, post, blocks):
+    async with _site(directory, options.patience_s, needs_blocks=True) as (site, projection, post, blocks):
         members, unfinished = projection.members(), unfinished_epoch(site.directory)
         dealers = chosen_dealers(options.dealers, members, site.identity.peer_id)
         if unfinished is None:  # a member that is away meanwhile does not stop a ceremony; `veil key publish` checks again
@@ -88,11 +88,15 @@ async def give_up_unfinished(directory: Path) -> Epoch | None:
 
 
 @asynccontextmanager
-async def _site(directory: Path, patience_s: float) -> AsyncIterator[tuple[DealerSite, Projection, NodePost, LaterBlocks]]:
+async def _site(
+    directory: Path, patience_s: float, *, needs_blocks: bool = False
+) -> AsyncIterator[tuple[DealerSite, Projection, NodePost, LaterBlocks]]:
     child.harden()  # before any seed is read
     progress = Steps()
     post = NodePost(directory, progress.note)
     async with registry_read(directory, None) as (chain, projection):
+        if needs_blocks:
+            await chain.sender.require_blocks()
         blocks = _blocks(chain, _level(projection, directory), progress)
         site = DealerSite(
             identity=Identity.load(directory / "peer.key"),

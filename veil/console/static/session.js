@@ -20,7 +20,7 @@ export class Refused extends Error {
 export const ask = async (path, { method = "GET", body, type = "application/json" } = {}) => {
   const headers = { "X-Veil-Key": key(), ...(body === undefined ? {} : { "Content-Type": type }) };
   const answer = await fetch(path, { method, headers, body }).catch(() => {
-    throw new Refused(0, SILENT);
+    throw new Refused(0, method === "GET" ? SILENT : `the outcome is unknown, so look before you repeat it: ${SILENT}`);
   });
   const text = await answer.text();
   const read = answer.headers.get("Content-Type")?.startsWith("application/json") ? JSON.parse(text) : text;

@@ -15,7 +15,7 @@ const isMeant = (node, { type, reason }) => reason === "Cordoned" || (type === "
 
 export const ofNodes = (nodes, words) => {
   const own = ownNode(nodes), about = (node) => ({ who: operatorOf(node), to: ["members", node.metadata.name] });
-  const unmet = own?.status.conditions.filter((one) => one.status === "False" && !isMeant(own, one)) ?? [];
+  const unmet = own?.status.conditions.filter((one) => one.status === "False" && one.type !== "BlocksCome" && !isMeant(own, one)) ?? [];
   const silent = nodes.filter((one) => one !== own && ["Active", "Cordoned"].includes(one.status.phase) && conditionOf(one, "Reachable").status === "False");
   return [
     ...unmet.map((one) => ({ ...about(own), what: `Node ${own.metadata.name}: ${saying(one)}`, todo: (words[`Node.${one.reason}`] ?? words[`Node.${one.type}`])?.todo })),
@@ -47,7 +47,11 @@ export const ofUnready = (objects, called, screen, words) => objects.flatMap((on
 export const ofDatasets = (datasets) => datasets.filter(({ requests }) => requests)
   .map(({ name, requests }) => ({ who: "this node's operator", what: `Dataset ${name} has ${counted(requests, "program")} to decide on`, to: ["datasets"] }));
 
-export const ofCluster = ({ chain, next }) => [
-  ...(chain?.stopped ? [{ who: "the validators' operators", what: "The chain has stopped", detail: "Containers keep running. Nothing can be changed, and no replica moves." }] : []),
-  ...next.map(ofLine),
-];
+export const ofStandstill = (nodes, words) => {
+  const own = ownNode(nodes), { status, message } = own ? conditionOf(own, "BlocksCome") : {};
+  if (status !== "False") return [];
+  const [what, ...detail] = message.split(". ");
+  return [{ who: own.status.standstill?.silent?.join(", ") || "the chain's operators", what, detail: detail.join(". "), todo: words["Node.BlocksCome"]?.todo }];
+};
+
+export const ofCluster = ({ next }) => next.map(ofLine);

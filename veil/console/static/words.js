@@ -13,6 +13,7 @@ const REASONS = {
   Appending: "Being recorded", FheUnavailable: "A key holder cannot compute", QuorumMissing: "Too few key holders answer", DataStays: "Waits for its data's node",
   TransactionMined: "Written to the chain", EpochPublished: "New keys", EpochComplete: "Complete", NoNextEpoch: "None are planned", AllMembers: "All are still members",
   SwimAlive: "Answers", SwimDown: "Does not answer", SwimSuspect: "Slow to answer", InClass: "Works", ByPeers: "Others reach it", RenewalOff: "Off", RenewalNotDue: "Not due yet",
+  BlocksCome: "The chain makes blocks", WorkloadsGoOn: "No, but workloads go on", WorkloadsWait: "No, and workloads wait",
   ChainSynced: "Follows the chain", Funded: "Has ether", MeshJoined: "Sees other members", Dialled: "Open to other members", KeysReady: "Keys", NextKeysReady: "Next keys",
   FheReady: "Computes on encrypted figures", BudgetLeft: "Decisions left", KeysRenewed: "Automatic renewal", JournalWritable: "Can write to its disk", Eligible: "Accepts new work",
   RuntimeReady: "Can run containers", PidsFree: "Can start processes", GpusReady: "GPUs", Isolated: "Keeps tenants apart",

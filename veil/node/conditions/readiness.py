@@ -3,11 +3,22 @@
 import logging
 from collections.abc import Callable, Mapping
 
+from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_GO_ON
 from veil.node.conditions.health import ConditionVerdict
 
 log = logging.getLogger(__name__)
 
-NEEDED = ("Registered", "Funded", "ChainSynced", "BlocksFinal", "MeshJoined", "KeysReady", "JournalWritable", "RuntimeReady")
+NEEDED = (
+    "Registered",
+    "Funded",
+    "ChainSynced",
+    BLOCKS_COME,
+    "BlocksFinal",
+    "MeshJoined",
+    "KeysReady",
+    "JournalWritable",
+    "RuntimeReady",
+)
 """The conditions without which nothing is placed on the node, or nothing that is placed runs."""
 
 UNREAD = "ChainSynced"
@@ -28,13 +39,13 @@ class Readiness:
         found = self._found()
         if not found:
             return ["Starting"]
-        return [f"{kind}: {found[kind].reason}" for kind in NEEDED if kind in found and not found[kind].well]
+        return [f"{kind}: {found[kind].reason}" for kind in _unmet(found)]
 
     def tell(self) -> None:
         """Logs what has changed since the last call."""
         if not (found := self._found()):
             return
-        waits = {kind: found[kind].message for kind in NEEDED if kind in found and not found[kind].well}
+        waits = {kind: found[kind].message for kind in _unmet(found)}
         if UNREAD in waits:  # what the registry says is not known yet
             waits = {UNREAD: waits[UNREAD]}
         for kind, message in waits.items():
@@ -43,3 +54,8 @@ class Readiness:
         if not waits and self._said != waits:
             log.info("the node is ready")
         self._said = waits
+
+
+def _unmet(verdicts: Mapping[str, ConditionVerdict]) -> list[str]:
+    """A node stays ready while workloads go on in a standstill: a load balancer would drop all working nodes at once."""
+    return [kind for kind in NEEDED if kind in verdicts and not verdicts[kind].well and verdicts[kind].reason != WORKLOADS_GO_ON]

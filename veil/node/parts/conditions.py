@@ -3,12 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT
 from veil.node.conditions import checks
 from veil.node.conditions.disk import DiskCheck
 from veil.node.conditions.funds import Funds
 from veil.node.conditions.health import Condition, NodeHealth
 from veil.node.conditions.reachability import judge
 from veil.node.conditions.readiness import Readiness
+from veil.node.conditions.standstill import blocks_come, standstill_facts
 from veil.node.epochs.facts import facts_of
 from veil.node.events.nodes import NodeEvents
 from veil.node.parts.capability import Capability, refuse_repeats
@@ -49,6 +51,12 @@ def make_health(
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.error or state.follower.problem),
+        Condition(
+            BLOCKS_COME,
+            "NoStandstill",
+            WORKLOADS_WAIT,
+            lambda: blocks_come(state.follower.standstill, state.projection, state.mesh),
+        ),
         Condition("ChainEndpointsAgree", "Agree", "EndpointLeft", lambda: "; ".join(chain.endpoints.complaints)),
         Condition("BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.final(_finality(base, state), chain.missing_levels)),
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
@@ -82,7 +90,11 @@ def make_health(
         state.viewpoint.name,
         table,
         lambda: rfc3339(base.clock.now_s()),
-        lambda: facts_of(epochs.parts, state.projection, state.view.policy()) | work.exposure.facts(),
+        lambda: (
+            facts_of(epochs.parts, state.projection, state.view.policy())
+            | work.exposure.facts()
+            | standstill_facts(state.follower.standstill)
+        ),
     )
     return Health(
         table=table,

@@ -48,6 +48,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         schedule=TimelockQueue(chain, state.projection, base.clock),
         trial_terms=ClusterTerms(state.view, base.identity.peer_id),
         lacks=health.readiness.lacks,
+        is_outdated=lambda: bool(state.follower.problem),
         pids=pids,
     )
     for capability in capabilities:

@@ -85,7 +85,7 @@ class DownMarks:
         """Comes back if this node is marked; else marks the members that it is this node's turn to mark."""
         members = self._look()
         own = members.get(self._local.peer)
-        if own is None:
+        if own is None or self._chain.standstill:
             return
         if own.down_incarnation is not None:
             await self._come_back(own.down_incarnation, members)

@@ -5,8 +5,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from veil.chain.transactions.batching import Batcher
-from veil.errors import ChainUnavailable
+from veil.chain.transactions.batching import Batcher, ClientClosed
 
 pytestmark = pytest.mark.unit
 
@@ -74,5 +73,5 @@ async def test_who_waits_when_it_is_closed_is_told_so() -> None:
         await asyncio.sleep(0)
     await together.close()
     found = await asyncio.gather(*waiting, together(4), return_exceptions=True)
-    assert [type(one) for one in found] == [ChainUnavailable] * 3
+    assert [type(one) for one in found] == [ClientClosed] * 3
     assert asked.batches == [[0]]

@@ -13,9 +13,10 @@ from veil.chain.contract import calldata
 from veil.chain.endpoints.rpc import RpcRefused
 from veil.chain.events.logs import RawLog, topic_of
 from veil.chain.reverts import from_refusal
+from veil.chain.transactions.batching import ClientClosed
 from veil.chain.transactions.object_batches import OBJECTS_MAX, Application, Applying
 from veil.chain.transactions.receipts import SentReceipt
-from veil.errors import ChainUnavailable, Conflict, LimitExceeded
+from veil.errors import Conflict, LimitExceeded
 from veil.types import Generation
 from veil.wire.objects import object_id
 
@@ -160,7 +161,7 @@ async def test_who_waits_when_it_is_closed_is_told_so(registry: Registry, applyi
         await asyncio.sleep(0)
     await applying.close()
     found = await asyncio.gather(*waiting, applying(_wanted("c")), return_exceptions=True)
-    assert [type(one) for one in found] == [ChainUnavailable] * 3
+    assert [type(one) for one in found] == [ClientClosed] * 3
 
 
 async def test_what_fits_no_type_fails_alone(registry: Registry, applying: Applying) -> None:
@@ -189,4 +190,4 @@ async def test_the_second_half_is_not_sent_after_it_is_closed(registry: Registry
     registry.free.set()
     await closing
     found = await asyncio.gather(*waiting, return_exceptions=True)
-    assert ([type(one) for one in found], registry.transactions) == ([ChainUnavailable] * 4, [2])
+    assert ([type(one) for one in found], registry.transactions) == ([ClientClosed] * 4, [2])

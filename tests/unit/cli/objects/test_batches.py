@@ -17,6 +17,7 @@ from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
 from tests.unit.client.signs_of_life import wait_long_for_signs_of_life
 from tests.waiting import ENOUGH_S, until
+from veil.chain.standstill import Standstill
 from veil.cli.objects import batches
 from veil.cli.objects.batches import AT_ONCE, IN_VAIN_MAX
 from veil.client.blocking import BlockingClient
@@ -283,7 +284,8 @@ async def test_an_interruption_tells_what_was_done_and_waits_for_nobody(
     async with asyncio.timeout(ENOUGH_S):
         process.send_signal(signal.SIGINT)
         out, err = await process.communicate()
-    assert (process.returncode, out.decode(), err) == (130, told(["w00", "w02", "w03"], "created"), b"\n")
+    assert (process.returncode, out.decode()) == (130, told(["w00", "w02", "w03"], "created"))
+    assert err == b"the node goes on with the requests that it has received: `veil get` shows their outcome\n\n"
 
 
 async def test_each_has_the_time_that_all_take_one_after_the_other(
@@ -330,3 +332,12 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     assert {name.split(".")[1] for name in loaded if name.count(".") > 1 and name.startswith("veil.")} == {
         *("cli", "client", "kube_rules", "manifest", "wire")
     }
+
+
+async def test_a_refused_second_try_leaves_the_first_one_unknown(
+    veil: Veil, tmp_path: Path, failing: dict[str, list[VeilError]]
+) -> None:
+    refusal = Standstill(7).refusal()
+    failing |= {"w00": [DeadlineExceeded("transaction 0xab was sent"), refusal], "w01": [refusal]}
+    _, _, err = await veil("apply", "-f", manifest(tmp_path, [a_workload(name) for name in NAMES[:3]]))
+    assert "1 of 3 were not applied: Workload w01; of 1 it is not known whether they were applied: Workload w00" in err

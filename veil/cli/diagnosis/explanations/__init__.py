@@ -15,6 +15,7 @@ from veil.cli.diagnosis.explanations.keys import RENEWAL
 from veil.cli.diagnosis.explanations.network import SERVICES, SITES
 from veil.cli.diagnosis.explanations.placement import DECLINED, NOT_FINAL, PLACING, WITHHELD
 from veil.cli.diagnosis.explanations.rules import RULES
+from veil.cli.diagnosis.explanations.standstill import STANDSTILL
 
 __all__ = ["EXPLANATIONS", "SILENT", "UNKNOWN", "Cause", "Explanation", "explanation"]
 
@@ -41,7 +42,7 @@ EXPLANATIONS: dict[str, Explanation] = (
     | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
     | {reason: Explanation(Cause.RUNTIME, *words) for reason, words in CLUSTERS.items()}
     | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}
-    | {reason: Explanation(Cause.CHAIN_NOT_FINAL, *words) for reason, words in NOT_FINAL.items()}
+    | {reason: Explanation(Cause.CHAIN_NOT_FINAL, *words) for reason, words in (NOT_FINAL | STANDSTILL).items()}
     | {reason: Explanation(Cause.ENDING, meaning, WAIT) for reason, meaning in ENDING.items()}
     | {reason: Explanation(Cause.WELL, meaning, "Nothing.") for reason, meaning in WELL.items()}
     | _PHASES

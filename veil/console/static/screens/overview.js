@@ -1,6 +1,6 @@
 /** The first screen: whether all is well, and who has to act. */
 import { useRights } from "../rights.js";
-import { isKnown, ofClaims, ofCluster, ofDatasets, ofNodes, ofUnready, ofWorkloads } from "../troubles.js";
+import { isKnown, ofClaims, ofCluster, ofDatasets, ofNodes, ofStandstill, ofUnready, ofWorkloads } from "../troubles.js";
 import { API, Command, Go, html, Problem, Sentence, useAll, useAnswer, useState } from "../ui.js";
 import { capital, counted, fares, ownNode } from "../words.js";
 import { Joiner } from "./joiner.js";
@@ -15,8 +15,8 @@ const Trouble = ({ who, what, detail, todo, to }) => html`<li><span class="who">
 
 const Tile = ({ title, children }) => html`<section class="card" aria-label=${title}><h2>${title}</h2>${children}</section>`;
 
-const Survives = ({ of: { spareMachines, survives, advice } }) => html`<${Tile} title="The cluster survives">
-  <p class="figure">${spareMachines ? `Losing ${counted(spareMachines, "machine")}` : "No loss yet"}</p>
+const Survives = ({ of: { spareMachines, survives, advice, channel, keys } }) => html`<${Tile} title="The cluster survives">
+  <p class="figure">${spareMachines ? `Losing ${counted(spareMachines, "machine")}` : channel && keys?.members > keys?.threshold ? "Losing 1 machine, for workloads" : "No loss yet"}</p>
   ${[...(spareMachines ? ["changes and placements go on meanwhile. A machine that is off now counts as lost"] : survives.slice(1)), ...advice].map((one) => html`<p class="note"><${Sentence} text=${capital(one)} />.</p>`)}<//>`;
 
 const Report = ({ words, may }) => {
@@ -24,7 +24,7 @@ const Report = ({ words, may }) => {
   const [done, setDone] = useState(""), [most, setMost] = useState(SHOWN_MAX);
   const claims = useAnswer(CLAIMS), overview = useAnswer(`${API}/overview`), datasets = useAnswer(may.datasets && `${API}/datasets`), cluster = overview.answer;
   const joiners = cluster?.invitations ?? [], troubles = [
-    ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims.answer?.items ?? []),
+    ...ofStandstill(nodes, words), ...(cluster ? ofCluster(cluster) : []), ...ofNodes(nodes, words), ...ofDatasets(datasets.answer?.items ?? []), ...ofClaims(claims.answer?.items ?? []),
     ...ofWorkloads(workloads, words), ...ofUnready(sources, "Git source", "sources", words), ...ofUnready(sites, "Site", "", words),
   ];
   const count = joiners.length + troubles.length, away = watched.find((one) => one.away)?.away || (!overview.unserved && overview.problem);

@@ -1,0 +1,37 @@
+"""A command that sends a transaction itself first asks its own machine whether the chain stands."""
+
+import asyncio
+from pathlib import Path
+
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.standstill import Standstill
+from veil.client.api import ApiClient
+from veil.client.blocking import unix_config
+from veil.client.kinds import NODES
+from veil.errors import VeilError
+from veil.manifest.values.standstill import standstill_field
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.status import chain_status
+
+ANSWER_S = 5.0
+
+
+async def standstill_at(directory: Path, endpoints: Endpoints) -> Standstill | None:
+    """Asks the chain service in ``directory``, or else its node. Returns None also if that does not answer."""
+    try:
+        async with asyncio.timeout(ANSWER_S):
+            if not ChainFiles(directory).genesis.exists():
+                return await _ask_node(directory, endpoints)
+            status = await chain_status(directory)
+    except (VeilError, OSError):
+        return None
+    return Standstill(status.height, tuple(status.silent)) if status.is_stopped else None
+
+
+async def _ask_node(directory: Path, endpoints: Endpoints) -> Standstill | None:
+    """The node's word is some seconds old, so a later block overrules it."""
+    async with ApiClient(unix_config(directory / "api.sock")) as client:
+        shown = standstill_field((await client.list(NODES))["items"])
+    if not shown or int(await endpoints.current().call(str, "eth_blockNumber"), 16) != shown["block"]:
+        return None
+    return Standstill(shown["block"], tuple(shown["silent"]))

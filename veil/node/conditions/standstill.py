@@ -1,0 +1,139 @@
+"""The node judges by itself whether its chain stands, and says in one condition what that means for workloads.
+
+On the members' chain it asks this machine's chain service, and on any other chain the RPC endpoint
+(:mod:`veil.chain.missing_blocks`). No other member's word counts.
+"""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable
+from pathlib import Path
+
+from veil.chain.missing_blocks import MissingBlocks
+from veil.chain.standstill import Standstill
+from veil.errors import VeilError
+from veil.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.status import chain_status
+from veil.mesh.ports import Mesh, PeerState
+from veil.node.conditions.health import ConditionVerdict
+from veil.store.projection import Projection
+from veil.types import Address, Clock, Obj
+from veil.wire.policy import names_channel
+
+log = logging.getLogger(__name__)
+
+LOOK_S = 1.0
+REST_S = 3.0
+"""The pause between looks at the chain service, and between all looks during a standstill."""
+
+STANDSTILL_KEPT_S = 20.0
+"""How long a standstill counts after the last look that showed it. So one slow answer does not end it, and silence does."""
+
+LIVE_KEPT_S = 2 * REST_S
+
+THE_VOTE = "veil policy set --channel standby"
+
+
+class StandstillWatch:
+    """Looks at the chain every few seconds. ``changed`` is called when a standstill begins or ends."""
+
+    def __init__(
+        self,
+        *,
+        directory: Path,
+        blocks: MissingBlocks,
+        projection: Projection,
+        mesh: Mesh,
+        clock: Clock,
+        changed: Callable[[], None],
+    ) -> None:
+        self._directory = directory
+        self._has_service = ChainFiles(directory).genesis.exists()
+        self._blocks = blocks
+        self._projection = projection
+        self._mesh = mesh
+        self._clock = clock
+        self._changed = changed
+        self._standstill: Standstill | None = None
+        self._looked_s = self._live_s = -math.inf
+        self._reported_block: int | None = None
+
+    def standstill(self) -> Standstill | None:
+        """Returns the standstill while the projection is at its block, so the next block ends it at once."""
+        if self._standstill is None or self._standstill.block != self._newest():
+            return None
+        return self._standstill if self._clock.monotonic_s() - self._looked_s < STANDSTILL_KEPT_S else None
+
+    def is_live(self) -> bool:
+        """True if, seconds ago, the members' chain had enough validators here and the projection was at its head."""
+        return self._clock.monotonic_s() - self._live_s < LIVE_KEPT_S
+
+    async def run(self) -> None:
+        """Runs until it is cancelled."""
+        while True:
+            try:
+                async with asyncio.timeout(STANDSTILL_KEPT_S):
+                    self._standstill = await (self._ask_service() if self._has_service else self._ask_endpoint())
+                self._looked_s = self._clock.monotonic_s()
+            except (VeilError, OSError) as error:
+                log.debug("whether the chain stands is not known: %s", error)
+            self._report()
+            await asyncio.sleep(REST_S if self._has_service or self.standstill() else LOOK_S)
+
+    def _report(self) -> None:
+        standstill = self.standstill()
+        block = standstill.block if standstill else None
+        if block == self._reported_block:
+            return
+        self._reported_block = block
+        log.warning("%s", standstill or "the standstill has ended, or the chain does not answer")
+        self._changed()
+
+    def _newest(self) -> int:
+        tip = self._projection.tip()
+        return tip.number if tip is not None else 0
+
+    async def _ask_service(self) -> Standstill | None:
+        asked_s, status = self._clock.monotonic_s(), await chain_status(self._directory)
+        connected = sum(validator.is_connected for validator in status.validators)
+        if status.is_stopped or status.catching_up or connected < status.needed:
+            self._live_s = -math.inf
+        elif self._newest() >= status.height:
+            self._live_s = asked_s
+        return Standstill(status.height, tuple(status.silent)) if status.is_stopped else None
+
+    async def _ask_endpoint(self) -> Standstill | None:
+        newest = self._newest()
+        if not await self._blocks.stands_at(newest):
+            return None
+        unheard = _unheard(self._projection, self._mesh)
+        return Standstill(newest, tuple(sorted(row.shown for row in self._projection.organisations() if row.id in unheard)))
+
+
+def _unheard(projection: Projection, mesh: Mesh) -> set[Address]:
+    """Returns the organisations of which no node answers this one."""
+    alive = {mesh.peer_id, *(member.peer for member in mesh.members() if member.state is PeerState.ALIVE)}
+    nodes = projection.members().values()
+    return {node.organisation for node in nodes} - {node.organisation for node in nodes if node.peer in alive}
+
+
+def blocks_come(standstill: Standstill | None, projection: Projection, mesh: Mesh) -> str | ConditionVerdict:
+    """Checks that the chain does not stand. If it does, the reason says whether workloads go on."""
+    if standstill is None:
+        return ""
+    organisations = {node.organisation for node in projection.members().values()}
+    frozen = f"{standstill}. Nothing can be applied and no replica moves, because"
+    if 2 * len(_unheard(projection, mesh)) >= len(organisations):
+        return ConditionVerdict(False, WORKLOADS_WAIT, f"{frozen} this node reaches no majority of the organisations")
+    if not names_channel(projection.policy()):
+        remedy = f"When blocks come again, `{THE_VOTE}` changes that"
+        return ConditionVerdict(False, WORKLOADS_WAIT, f"{frozen} the cluster has no state channel. {remedy}")
+    meaning = "Workloads go on through the state channel; namespaces, rights, votes and keys wait"
+    return ConditionVerdict(False, WORKLOADS_GO_ON, f"{standstill}. {meaning}")
+
+
+def standstill_facts(standstill: Standstill | None) -> Obj:
+    """Returns the field of the Node's status that commands and metrics read."""
+    return {"standstill": {"block": standstill.block, "silent": list(standstill.silent)} if standstill else {}}
