@@ -120,7 +120,13 @@ class Contents:
             except Forbidden:
                 self._keys[named] = None
             _bound(self._keys)
-        return self._keys[named]
+        return self._keys[named] or (self._lent_key(named) if self.may_be_home(envelope) else None)
+
+    async def adopt(self, envelope: Envelope, digest: Digest, key: Secret) -> None:
+        """Opens a part with the ``key`` of another home node. Raises MeshUnavailable, and Untrusted if it is false."""
+        life = self._named(envelope, digest).life
+        open_part(await self._sealed(envelope, digest), key)
+        self.lend({digest: key}, life=life, instead_of=())
 
     async def readers(self, envelope: Envelope, digest: Digest) -> frozenset[PeerId]:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
@@ -134,9 +140,10 @@ class Contents:
         self._lent |= {digest: (life, key) for digest, key in keys.items()}
         self.lendings += 1
 
-    def is_lent(self, envelope: Envelope) -> bool:
-        """True if a home node lent this node a key to one of the envelope's sealed parts."""
-        return any(self._lent_key(self._named(envelope, Digest(one))) for one in (envelope.resources, envelope.template))
+    def lent_count(self, envelope: Envelope) -> int:
+        """Returns to how many of the envelope's sealed parts a home node has lent this node the key."""
+        parts = (envelope.resources, envelope.template)
+        return sum(self._lent_key(self._named(envelope, Digest(digest))) is not None for digest in parts)
 
     def may_be_home(self, envelope: Envelope) -> bool:
         """True on a home node of the object's namespace, and on every node while the registry names none."""

@@ -255,7 +255,7 @@ class ChainReader:
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """What is shown of an object changes with this, and not otherwise."""
-        lent, lacked = self._contents.is_lent(envelope), self._projection.with_annex(envelope).annex
+        lent, lacked = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
         is_held = envelope.kind == CLAIM and held_claim(self._projection, *_key(envelope)) is not None
         opens = self._contents.may_be_home(envelope)
         return (row.generation, row.template_generation, row.envelope, lent, opens, lacked, is_held, *self._homes(row))

@@ -18,6 +18,7 @@ from veil.chain.ports import NodeStatus, Objects, Registry
 from veil.channel.remarks import remark
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
 from veil.gitops import finalizer
+from veil.homes import automatic
 from veil.homes.acting import ActingHome
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.kube_rules.quantity import parse_bytes
@@ -534,12 +535,16 @@ class ChainWriter:
 
     def _with_defaults(self, wanted: Admitted, live: Obj | None) -> Admitted:
         """A Namespace that names no home nodes gets the node that was asked. One that does not say whether unlisted ports are
-        open stays as it was; in a new one they are."""
+        open stays as it was; in a new one they are. Automatic home nodes stay, until the owner names others."""
         given: Obj = {"homePeers": [peer_id_text(self._identity.peer_id)]}
         before = {UNLISTED: OPEN} if live is None else live.get("spec") or {}
         given |= {name: value for name, value in before.items() if name == UNLISTED}
-        body = wanted.parts.body
-        parts = replace(wanted.parts, body=Body(spec=given | (body.spec if body else {})))
+        body, labels = wanted.parts.body, wanted.parts.labels
+        if live is not None and automatic.LABEL in (live["metadata"].get("labels") or {}):
+            given["homePeers"] = [*map(peer_id_text, self._homes(wanted.parts.name))]
+            if wanted.spec.get("homePeers", given["homePeers"]) != given["homePeers"]:
+                labels = {key: value for key, value in labels.items() if key != automatic.LABEL}
+        parts = replace(wanted.parts, labels=labels, body=Body(spec=given | (body.spec if body else {})))
         return Admitted(parts, given | wanted.spec)
 
 

@@ -49,7 +49,8 @@ from veil.placement.effects import (
     SendStatus,
     TakeTurn,
 )
-from veil.placement.gate.claims import is_listed, needs_endorsements
+from veil.placement.gate.claims import ReplicaClaim, is_listed, needs_endorsements
+from veil.placement.holder import Holder
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
 from veil.placement.log.bystanders import bystanders
@@ -65,12 +66,12 @@ from veil.placement.status.batches import StatusBatches
 from veil.placement.winner.fencing import Permit
 from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
-from veil.types import Clock, ClusterId, Digest, Figures, ObjectId, PeerId, Random, ReplicaKey, Shard
+from veil.types import Clock, ClusterId, Digest, Figures, NamespaceId, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, decode_one_of, encode
-from veil.wire.peers.status import HeldRecords, StatusDetails
+from veil.wire.peers.status import HeldRecords, StatusDetails, StatusRecord
 from veil.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle, Renew
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
@@ -269,6 +270,17 @@ class PlacementService:
     def set_details(self, details: Callable[[ReplicaKey], StatusDetails]) -> None:
         """Has the records for home nodes carry what ``details`` returns."""
         self._core.renewals.details = details
+
+    def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
+        """Returns ``sender`` as a holder if the gate admits its record. That renews no lease."""
+        if not isinstance(renew := record.report, Renew):
+            return None
+        return self._core.statuses.gate.admit(sender, ReplicaClaim(renew.bound, record.endorsements), is_moving=renew.moving)
+
+    def records_of(self, namespace: NamespaceId) -> tuple[StatusRecord, ...]:
+        """Returns the records of this node's replicas in a namespace, as coordinators get them."""
+        held = (binding for binding in self.bindings() if binding.bound and binding.key.namespace_id == namespace)
+        return tuple(map(self._core.renewals.public_record, held))
 
     def hears(self, holder: PeerId, key: ReplicaKey) -> bool:
         """True if ``holder`` itself has reported the replica, or its end, to this node of late."""

@@ -139,6 +139,9 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     """True if its Instances reach each other at ports that they do not list."""
     blocks: dict[str, bytes] = {}
     """The other nodes that run it, by their blocks of the Pod network."""
+    holders: tuple[bytes, ...] = ()
+    holders_until_s: int = 0
+    """The committee has confirmed that these nodes run it. Until that Unix time they need no home node's ticket."""
 
 
 class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):

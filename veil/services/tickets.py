@@ -10,7 +10,7 @@ from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen, ServiceOpen, S
 from veil.wire.signed import Signed, open_signed, sign, verify_signature
 
 TICKET_S = 3600
-"""How long a ticket holds at least: Instances reach each other for so long without any home node."""
+"""How long a ticket holds at least: Instances reach each other for so long without a home node and without the committee."""
 
 STEP_S = 1800
 """All tickets that are given within this time are the same."""
@@ -19,10 +19,14 @@ CLOCKS_S = 120
 """How far the clocks of two nodes may be apart."""
 
 
+def expiry_s(now_s: float) -> int:
+    """Returns when a permission to connect ends that is given now."""
+    return (int(now_s) // STEP_S + 1) * STEP_S + TICKET_S
+
+
 def give(home: Identity, cluster: ClusterId, namespace: NamespaceId, peer: PeerId, now_s: float) -> Signed:
     """Returns a ticket for ``peer``, which runs an Instance of ``namespace`` (16 bytes)."""
-    until_s = (int(now_s) // STEP_S + 1) * STEP_S + TICKET_S
-    return sign(home, cluster, ServiceTicket(namespace=namespace, peer=peer, until_s=until_s))
+    return sign(home, cluster, ServiceTicket(namespace=namespace, peer=peer, until_s=expiry_s(now_s)))
 
 
 def check(
@@ -33,12 +37,14 @@ def check(
     now_s: float,
     members: Collection[PeerId],
     homes: Callable[[NamespaceId], Collection[PeerId]],
+    holders: Callable[[NamespaceId, float], Collection[bytes]] = lambda namespace, now_s: (),
 ) -> tuple[PeerId, ServiceOpen | AddressOpen]:
     """Returns the member that asks, which has a ticket of its own, and what it asks for.
 
     Raises Forbidden, SignatureInvalid, WireInvalid.
 
     ``homes`` gives the home nodes of a namespace, as this node's own reading of the chain has them.
+    ``holders`` gives the nodes that the committee confirms at a time. Their tickets do not matter.
     """
     signed = decode(data, Signed, max_bytes=OPEN_MAX_BYTES)
     asked = decode_one_of(signed.body, ServiceOpen, AddressOpen)
@@ -49,6 +55,8 @@ def check(
         raise Forbidden("the requesting node is not a member")
     if asked.to != me or abs(now_s - asked.at_s) > CLOCKS_S:
         raise Forbidden("it was signed for another node, or at another time")
+    if signed.signer in holders(asked.namespace, now_s):
+        return PeerId(signed.signer), asked
     if PeerId(asked.ticket.signer) not in homes(ticket.namespace):
         raise Forbidden("the ticket's signer is not a home node of its namespace")
     if ticket.peer != signed.signer or ticket.namespace != asked.namespace or ticket.until_s < now_s:

@@ -30,7 +30,7 @@ from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.peers.posts import PostQuestion
 from veil.wire.peers.roles import RolesQuestion
 from veil.wire.peers.round_notes import RoundsQuestion
-from veil.wire.peers.services import ServicesQuestion
+from veil.wire.peers.services import NamesDeposit, ServicesQuestion, StandbyQuestion
 from veil.wire.peers.sources import SourcesQuestion
 from veil.wire.peers.status import StatusBatch, StatusRecord
 from veil.wire.peers.tasks import TasksQuestion
@@ -89,6 +89,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "epoch-consents/1": [ConsentsQuestion(digest=bytes(32))],
         "mark-down/1": [MarkDownQuestion(peer=winner, incarnation=1)],
+        "names-deposit/1": [example_with(NamesDeposit, namespace=SPACE)],
         "pads/1": [example_with(PadsQuestion, epoch=1)],
         "pending/1": [signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO))],
         "pending/2": [
@@ -113,6 +114,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "soon/1": [b""],
         "source-events/1": [of],
         "sources/1": [of],
+        "standby-names/1": [StandbyQuestion(SPACE, (StatusRecord(number=1, report=renew),))],
         "status/1": [pad_to_class(encode(StatusBatch(entries=(StatusRecord(number=1, report=renew), 1))))],
         "usage-statement/1": [StatementQuestion(0, 9000)],
         "usage-sums/1": [SumsQuestion((0, 9000))],

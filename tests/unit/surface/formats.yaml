@@ -54,6 +54,10 @@ files:
   - { name: consents/, since: "0.8.0" }
   # ORGANISATION/NAMESPACE.roles and ORGANISATION/_cluster.roles, as the message veil/role-scope.1
   - { name: roles/, since: "0.8.0" }
+  # a file for each life of a namespace, as the message veil/names-deposit.1; its home node sends it again
+  - { name: standby-names/, since: "0.9.0" }
+  # the content key of each workload's part that is older than this home node, sealed to it; other home nodes give them again
+  - { name: home-keys/, since: "0.9.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
   # secp256k1: 64 hexadecimal digits
@@ -227,6 +231,11 @@ messages:
     veil/endorsement.1: "0.9.0"
     veil/endorsements.1: "0.9.0"
     veil/endorsed-leaves.1: "0.9.0"
+    veil/standby-question.1: "0.9.0"
+    veil/standby-names.1: "0.9.0"
+    veil/standby-answer.1: "0.9.0"
+    veil/names-deposit.1: "0.9.0"
+    veil/held-replica.1: "0.9.0"
     veil/status-record.1: "0.9.0"
     veil/status-details.1: "0.9.0"
     veil/status-batch.1: "0.9.0"

@@ -41,7 +41,8 @@ from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
 from veil.founding.invitation import CheckpointLine
 from veil.founding.processors import check_processor
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
-from veil.identity import Identity, peer_id_text
+from veil.homes.automatic import AUTOMATIC, LABEL
+from veil.identity import Identity
 from veil.lending.stored import FILE as TERMS_FILE
 from veil.lending.terms import Terms
 from veil.members_chain import files
@@ -247,9 +248,9 @@ class NewMachine:
         async with administration.registry(self.directory, None) as chain:
             owner, role = await chain.read("ownerOf", namespace_id(name))
             if owner == NOWHERE:
-                wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+                wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: AUTOMATIC}}}
                 with self._client() as client:
-                    client.apply(CORE_NAMESPACES, wanted | {"spec": {"homePeers": [peer_id_text(peer)]}}, manager="veil")
+                    client.apply(CORE_NAMESPACES, wanted, manager="veil-founding")
                 return True
             organisation = await chain.organisation_of(chain.operator)
             if role != organisation_role(organisation):

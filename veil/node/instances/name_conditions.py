@@ -41,7 +41,9 @@ def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCon
 def of_silence(namespace: str) -> NameCondition:
     """Returns the condition for a namespace whose home nodes do not answer this node."""
     return NameCondition(
-        False, HOMES_SILENT, f"no home node of {namespace} answers: names keep their last known replicas for an hour"
+        False,
+        HOMES_SILENT,
+        f"no home node of {namespace} answers: names work while the key committee answers, and an hour longer",
     )
 
 

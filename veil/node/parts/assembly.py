@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.guest_list.capability import GuestListCapability
+from veil.node.homes.capability import HomesCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
 from veil.node.overview.capability import OverviewCapability
@@ -40,6 +41,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     AutoscalingCapability,
     SitesCapability,
     OwnersCapability,
+    HomesCapability,
     SignInCapability,
     PlacePoolsCapability,
     TasksCapability,

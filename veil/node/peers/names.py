@@ -15,12 +15,13 @@ from veil.manifest.network.services import Listed, NameTable, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
 from veil.node.instances.holders import Holders
 from veil.node.instances.replicas import object_of
+from veil.node.peers.standby_names import with_replicas
 from veil.store.ahead import Key
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of
-from veil.wire.codec import encode
-from veil.wire.network_policies import EncodedPolicies
+from veil.wire.codec import decode, encode
+from veil.wire.network_policies import EncodedPolicies, NamespacePolicies
 from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.patches import Patch, RecentContents
 from veil.wire.peers.services import (
@@ -33,6 +34,7 @@ from veil.wire.peers.services import (
     PreparedAnswer,
     ReadyReplica,
     ServiceWorkload,
+    StandbyNames,
 )
 
 LISTED_S = 2.0
@@ -73,6 +75,10 @@ class _Known:
     answer: PreparedAnswer | None = None
     recent: RecentContents = field(default_factory=RecentContents)
     """The shared answers that other nodes were given."""
+    standby: tuple[PreparedAnswer, bytes] | None = None
+    """The StandbyNames, and the answer that they were made of."""
+    unready: set[str] = field(default_factory=set)
+    """The names that also lead to replicas that only run."""
 
     def changed(self, names: Collection[str]) -> None:
         self.unanswered.update(names)
@@ -162,6 +168,9 @@ class KnownNames:
         known = self._current(namespace)
         for name in known.unanswered:
             listed = known.table.names.get(name)
+            if (name in known.unready) != (listed is not None and listed.unready):
+                known.unready ^= {name}
+                known.standby = None
             service = None if listed is None else self._service(known.name, listed)
             if known.encoded.put(name, None if service is None else encode(service)):
                 known.services.put(name, service)
@@ -178,6 +187,15 @@ class KnownNames:
         answer, recent = self.answer(namespace), self._known[namespace].recent
         recent.advance(answer.shared_pieces, answer.shared_digest)
         return recent.patch(known)
+
+    def standby(self, namespace: NamespaceId) -> bytes:
+        """Returns the namespace's StandbyNames."""
+        answer, known = self.answer(namespace), self._known[namespace]
+        if known.standby is None or known.standby[0] is not answer:
+            policies = decode(answer.policies, NamespacePolicies) if answer.policies else None
+            names = StandbyNames(answer.services, tuple(sorted(known.unready))[:SERVICES_MAX], policies)
+            known.standby = answer, encode(with_replicas(names, known.name, ()))
+        return known.standby[1]
 
     def _service(self, namespace: str, one: Listed) -> NamedService:
         return NamedService(

@@ -1,13 +1,13 @@
 """Asks home nodes where the services of this node's Instances run, and passes that to the process that carries connections.
 
 Home nodes know already which replicas are ready, and on which nodes: winners renew there. A node that runs an Instance of a
-namespace may ask, and is given a ticket with the answer. What was heard last holds while nobody answers. A node that has a
-recent answer is sent only what differs from it.
+namespace may ask, and is given a ticket with the answer. A node that has a recent answer is sent only what differs from it.
+While no home node answers, the committee stands in (:mod:`veil.node.homes.standby`); without both, what was heard last holds.
 """
 
 import asyncio
 import logging
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
@@ -25,14 +25,16 @@ from veil.node.peers.member import LocalMember
 from veil.node.peers.names import KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.node.peers.service_table import ServiceTable
+from veil.node.peers.standby_names import CommitteeView, with_replicas
 from veil.services.gateway_supervisor import NO_ENTRANCE
 from veil.services.pod_addresses import block_at
 from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import expiry_s, give
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import NamespaceId, Obj, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode, sha256
+from veil.wire.network_policies import CLOSED
 from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.patches import patched
 from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
@@ -54,6 +56,9 @@ NAMED_KINDS = ("Service", "Workload")
 
 TRIES_MAX = 30
 """How often home nodes are asked in quick succession for a namespace that is new here."""
+
+RETURN_S = 60
+"""How long the committee's holders still count once a home node answers again: they need that time to get tickets."""
 
 OPENED_S = 15.0
 """How long the process that serves Instances has to open a port, before it is said to be taken."""
@@ -109,6 +114,9 @@ class ServiceDirectory:
         self._reachability = reachability
         self._access = access
         self._heard: dict[str, _Heard] = {}
+        self.ask_committee: Callable[[NamespaceId, CommitteeView | None], Awaitable[CommitteeView | None]] | None = None
+        self._views: dict[str, tuple[CommitteeView, int]] = {}
+        """What the committee last said of silent namespaces, and until when its holders count."""
         self._tables: dict[str, ServiceTable] = {}
         self._tries: dict[str, int] = {}
         self._narrowed: dict[str, bytes] = {}
@@ -152,6 +160,7 @@ class ServiceDirectory:
             | {namespace for namespace, _ in entered}
         )
         self._heard = {name: heard for name, heard in self._heard.items() if name in names}
+        self._views = {name: view for name, view in self._views.items() if name in names}
         self._tries = {name: self._tries.get(name, 0) + 1 for name in names}
         await asyncio.gather(*map(self._ask, names))
         self._follow(names, entered)
@@ -255,10 +264,26 @@ class ServiceDirectory:
     # asking
 
     async def _ask(self, name: str) -> None:
-        """The first home node that answers."""
+        """Asks the first home node that answers, or else the committee."""
         self._silent.add(name)
         if await self._is_answered(name):
             self._silent.discard(name)
+            self._views.pop(name, None)
+        elif self.ask_committee is not None:
+            view = await self.ask_committee(namespace_id(name), self._views[name][0] if name in self._views else None)
+            if view is not None:
+                self._accept_view(name, view)
+
+    def _accept_view(self, name: str, view: CommitteeView) -> None:
+        """A node without a home node's ticket signs its own, which only names it: other holders go by the committee."""
+        self._views[name] = view, expiry_s(self._clock.now_s())
+        if view.names is None:
+            return
+        namespace, names = namespace_id(name), with_replicas(view.names, name, view.replicas)
+        policies = names.policies or (CLOSED if self._has_policies(namespace) else None)
+        ticket = None if self._last_space(name).ticket else self._ticket(namespace, self._identity.peer_id)
+        heard = _Heard.of(ServicesAnswer(services=names.services, policies=policies, ticket=None), ticket)
+        self._heard[name] = replace(heard, runners=view.holders)
 
     async def _is_answered(self, name: str) -> bool:
         namespace, before = namespace_id(name), self._heard.get(name)
@@ -342,13 +367,24 @@ class ServiceDirectory:
         numbers, me = self._projection.address_blocks(), self._identity.peer_id
         return {str(block_at(network, numbers[peer])): peer for peer in runners if peer in numbers and peer != me}
 
+    def _last_space(self, name: str) -> Space:
+        assert self._carrier is not None
+        return next((space for space in self._carrier.spaces if space.name == name), Space(name=name, id=namespace_id(name)))
+
+    def _confirmed(self, name: str) -> tuple[tuple[bytes, ...], int]:
+        """Returns the holders that need no ticket, and until when."""
+        if name in self._views:
+            view, until_s = self._views[name]
+            return view.holders, until_s
+        last, now_s = self._last_space(name), int(self._clock.now_s())
+        until_s = last.holders_until_s if name in self._silent else min(last.holders_until_s, now_s + RETURN_S)
+        return (last.holders, until_s) if now_s <= until_s else ((), 0)
+
     def _space(self, name: str, blocks: dict[str, bytes]) -> Space:
         assert self._carrier is not None
         namespace, heard = namespace_id(name), self._heard.get(name)
-        if heard is not None and heard.ticket is not None:
-            ticket = encode(heard.ticket)
-        else:
-            ticket = next((space.ticket for space in self._carrier.spaces if space.id == namespace), b"")
+        ticket = encode(heard.ticket) if heard is not None and heard.ticket is not None else self._last_space(name).ticket
+        holders, holders_until_s = self._confirmed(name)
         homes = self._projection.namespace(namespace).homes
         return Space(
             name=name,
@@ -358,6 +394,8 @@ class ServiceDirectory:
             policies=heard.policies if heard is not None else self._carrier.said(name),
             open=self._is_open(name),
             blocks=blocks,
+            holders=holders,
+            holders_until_s=holders_until_s,
         )
 
     def _is_open(self, name: str) -> bool:
@@ -365,6 +403,10 @@ class ServiceDirectory:
         return opens_unlisted(self._store.find("Namespace", "", name))
 
     # answering
+
+    def standby_names(self, namespace: NamespaceId) -> bytes:
+        """Returns the StandbyNames of a namespace of which this is a home node."""
+        return self._names.standby(namespace)
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)

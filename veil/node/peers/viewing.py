@@ -118,6 +118,17 @@ class Viewing:
 
     # asking
 
+    async def keys_of_homes(self, namespace: NamespaceId) -> dict[Digest, bytes]:
+        """Returns the keys to workloads' parts that the namespace's other home nodes give, unchecked."""
+        keys: dict[Digest, bytes] = {}
+        alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE} - {self._mesh.peer_id}
+        for home in (home for home in self._access.homes(namespace) if home in alive):
+            try:
+                keys = self._taken(namespace, b"", await self._pages(namespace, home, _Seen())).keys | keys
+            except VeilError as error:
+                log.debug("%s does not return its keys: %s", peer_id_text(home)[-8:], error.message)
+        return keys
+
     async def _ask(self, namespace: NamespaceId, homes: tuple[PeerId, ...]) -> None:
         """The first home node that answers; while none does, what was shown stays."""
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}

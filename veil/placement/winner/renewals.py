@@ -122,6 +122,10 @@ class RenewalSchedule:
         record = self._record(binding)
         return record if peer in self.local.view.homes(binding.object_id) else replace(record, details=None)
 
+    def public_record(self, binding: Binding) -> StatusRecord:
+        """Returns a binding's present record without what only home nodes read."""
+        return replace(self._record(binding), details=None)
+
     def _record(self, binding: Binding) -> StatusRecord:
         """Returns the binding's record, which keeps its number while nothing changes."""
         key, claim = binding.key, claim_of(binding)

@@ -1,4 +1,4 @@
-"""Accepts connections from other nodes to this one's Instances, if a home node has given a ticket for them."""
+"""Accepts connections from other nodes to this one's Instances, on a home node's ticket or the committee's word."""
 
 import asyncio
 import logging
@@ -113,6 +113,7 @@ class Incoming:
             now_s=time.time(),
             members=lookups.members,
             homes=lookups.homes,
+            holders=lookups.holders,
         )
         on_identified(peer)
         if isinstance(asked, AddressOpen):

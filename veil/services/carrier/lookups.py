@@ -255,6 +255,11 @@ class Lookups:
         space = self._spaces.get(namespace)
         return [PeerId(home) for home in space.homes] if space is not None else []
 
+    def holders(self, namespace: NamespaceId, now_s: float) -> Sequence[bytes]:
+        """Returns the nodes that may connect without a home node's ticket."""
+        space = self._spaces.get(namespace)
+        return space.holders if space is not None and now_s <= space.holders_until_s else ()
+
     def space(self, namespace: NamespaceId) -> Space | None:
         return self._spaces.get(namespace)
 

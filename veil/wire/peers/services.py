@@ -12,15 +12,25 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.types import Digest, NamespaceId, namespace_of
-from veil.wire.codec import Message, canonical, encode
+from veil.wire.codec import MESSAGE_MAX_BYTES, Message, canonical, encode
 from veil.wire.names import LABEL, Label
 from veil.wire.network_policies import EncodedPolicies, NamespacePolicies, Protocol
 from veil.wire.network_policies import Port as Port
 from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Name
 from veil.wire.peers.patches import Patch
+from veil.wire.peers.status import StatusRecord
 from veil.wire.placement.rounds import Index
 from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 from veil.wire.signed import Signed
+
+NAMES_DEPOSIT = "names-deposit/1"
+"""Takes a NamesDeposit, and answers nothing."""
+
+STANDBY_NAMES = "standby-names/1"
+"""Answers a StandbyQuestion with a StandbyAnswer."""
+
+HELD_MAX = 32768
+"""How many replicas of one namespace the committee lists: about as many as a message holds."""
 
 SERVICES_MAX = 4096
 """How many services one namespace may have.
@@ -133,6 +143,51 @@ class ServiceTicket(Message, frozen=True, tag="veil/service-ticket.1"):
     namespace: NamespaceField
     peer: Bytes32
     until_s: UInt
+
+
+class StandbyNames(Message, frozen=True, tag="veil/standby-names.1"):
+    """Holds a namespace's names and policies for the time without a home node. It names no replicas and no nodes."""
+
+    services: Annotated[tuple[NamedService, ...], Meta(max_length=SERVICES_MAX)]
+    unready: Annotated[tuple[Label, ...], Meta(max_length=SERVICES_MAX)]
+    """The names that also lead to replicas that only run."""
+    policies: NamespacePolicies | None
+
+
+class NamesDeposit(Message, frozen=True, tag="veil/names-deposit.1"):
+    """A home node gives a committee member the encrypted StandbyNames, and one numbered share of their key."""
+
+    namespace: NamespaceField
+    box: Annotated[bytes, Meta(max_length=MESSAGE_MAX_BYTES)]
+    number: UInt
+    share: Annotated[bytes, Meta(max_length=256)]
+
+
+class StandbyQuestion(Message, frozen=True, tag="veil/standby-question.1"):
+    """A node that hears no home node shows a committee member what it holds of the namespace."""
+
+    namespace: NamespaceField
+    records: Annotated[tuple[StatusRecord, ...], Meta(max_length=HELD_MAX)]
+    known: OptionalDigest = b""
+    """Digest of the box that the asker has opened; empty for none."""
+
+
+class HeldReplica(Message, frozen=True, tag="veil/held-replica.1"):
+    """Names a replica, its holder, and what that has reported."""
+
+    peer: Bytes32
+    object_id: Bytes32
+    generation: UInt
+    replica: Index
+    is_running: bool
+    is_ready: bool
+
+
+class StandbyAnswer(Message, frozen=True, tag="veil/standby-answer.1"):
+    """Answers a StandbyQuestion; ``deposit`` is None where the member has none, or the asker knows it."""
+
+    replicas: Annotated[tuple[HeldReplica, ...], Meta(max_length=HELD_MAX)]
+    deposit: NamesDeposit | None
 
 
 class ServicePortReply(Message, frozen=True, tag="veil/service-door.1"):

@@ -5,10 +5,12 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.unit.access.questions import OF_THE_MESH
 from tests.unit.access.whole_node import OWNER, SPACE, whole_node
-from tests.unit.node.lying.among_liars import HOLDERS_GET, HOME, HOST, LIAR, AmongLiars
+from tests.unit.node.lying.among_liars import HOLDERS_GET, HOME, HOST, LIAR, RUNNING, AmongLiars
 from tests.unit.node.lying.false_claims import all_lies, appended, claiming, countersigned, with_all_signatures
 from veil.access.table import REQUESTS
 from veil.chain.records import Right
+from veil.mesh.ports import PeerState
+from veil.node.homes.keeper import LISTEN_S
 from veil.node.parts import foundation
 from veil.placement.committee.holders import KnownHolders
 from veil.placement.gate import holders
@@ -17,6 +19,9 @@ from veil.placement.gate.holders import HolderGate
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.wire.compatibility import ENDORSEMENTS, TASK_POOLS
+from veil.wire.peers.services import STANDBY_NAMES, StandbyQuestion
+from veil.wire.peers.status import StatusRecord
+from veil.wire.placement.rounds import Renew
 
 pytestmark = pytest.mark.looptime
 
@@ -153,3 +158,24 @@ async def test_the_ledger_shows_each_defence_that_is_missing(world, monkeypatch,
     monkeypatch.setattr(owner, defence, spoilt)
     await begin(world, NEW, is_held=False)
     assert await gains(world, appended(world)) == HOLDERS_GET
+
+
+async def test_as_a_committee_member_it_stands_in_for_a_silent_home_node_only_to_true_holders(world):
+    held, liar = await begin(world, NEW), world.liars[0]
+    false = with_all_signatures(world, ReplicaClaim(world.append(world.leaf(liar, held[0].leaf.object_id, replica=1))))
+    world.world.homes(world.member.peer)
+
+    async def is_answered(machine, claim):
+        record = StatusRecord(number=1, report=Renew(claim.bound, RUNNING), endorsements=claim.endorsements)
+        await world.send(machine, STANDBY_NAMES, StandbyQuestion(SPACE, (record,)))
+        await world.turn(LISTEN_S)
+        world.forget()
+        await world.send(machine, STANDBY_NAMES, StandbyQuestion(SPACE, (record,)))
+        return any(b"veil/standby-answer" in passage.payload for passage in world.world.network.passed)
+
+    world.world.network.set_state(world.member.peer, PeerState.ALIVE)
+    assert not await is_answered(world.host, held[0])
+    world.world.network.set_state(world.member.peer, PeerState.DEAD)
+    assert await is_answered(world.host, held[0])
+    assert not await is_answered(liar, held[0])
+    assert not await is_answered(liar, false)

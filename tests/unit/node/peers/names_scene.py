@@ -41,7 +41,7 @@ class Scene:
     def site(
         self, identity: Identity, mesh: FakeMesh, name: str, store: ObjectStore, reports: InstanceReports
     ) -> ServiceDirectory:
-        (self.directory / name).mkdir()
+        (self.directory / name).mkdir(exist_ok=True)
         running = CarrierSupervisor(self.directory / name, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
         (self.directory / name / "services.port").write_text("4002")
 

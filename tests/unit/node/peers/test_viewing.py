@@ -1,6 +1,7 @@
 """Viewers of sealed content: a node whose operator may view shows what home nodes show; nobody else's does."""
 
 import asyncio
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.manifest.withheld import WITHHELD
 from veil.mesh.ports import PeerState
+from veil.node.homes.keys import FOLDER, HomeKeys
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.viewing import VIEW, Viewing
 from veil.objects.contents import Contents
@@ -278,3 +280,22 @@ async def test_a_viewer_outside_the_named_organisations_gets_statuses_and_no_key
     scene.grant(Right.VIEW)
     assert withheld(await scene.far.look()) == hidden
     assert scene.far.instances == scene.home.instances != []
+
+
+async def test_a_later_home_node_opens_older_workloads_also_after_a_restart_alone(scene: Scene, tmp_path: Path) -> None:
+    world = scene.world
+
+    async def opens_after_a_start() -> bool:
+        site = Site(world, World(identity=world.other))
+        await site.look()
+        await HomeKeys(tmp_path, site.identity, world.projection, site.contents, site.viewing.keys_of_homes).sync()
+        return WITHHELD not in (await site.look())["metadata"].get("annotations", {})
+
+    assert not await opens_after_a_start()
+    world.homes(world.identity.peer_id, world.other.peer_id)
+    assert await opens_after_a_start()
+    world.network.set_state(world.identity.peer_id, PeerState.DEAD)
+    assert await opens_after_a_start()
+    world.homes(world.identity.peer_id)
+    assert not await opens_after_a_start()
+    assert not list((tmp_path / FOLDER).iterdir())

@@ -30,7 +30,7 @@ SERVICES: dict[str, tuple[Cause, str, str]] = {
     ),
     "HomesSilent": (
         Cause.NODE_LOST,
-        "No home node of its namespace answers this node. Names keep leading to the last known replicas for an hour.",
+        "No home node of its namespace answers this node. Names work while the key committee answers, and an hour longer.",
         "Start a home node. `veil get namespace NAME -o yaml` names them, and `veil get nodes` shows which are reachable.",
     ),
 }

@@ -1,0 +1,213 @@
+"""Two lenders run a namespace whose only home node goes off. All three are the committee, with a threshold of two."""
+
+import asyncio
+from functools import partial
+from unittest.mock import AsyncMock
+
+import pytest
+from msgspec.structs import replace
+
+from tests.doubles.clocks import LoopClock
+from tests.doubles.holders import admitted
+from tests.unit.access.whole_node import bound
+from tests.unit.node.peers.names_scene import READY, SPACE, Scene
+from tests.unit.node.world import HELLO, World
+from veil.errors import Forbidden
+from veil.identity import Identity
+from veil.mesh.ports import PeerState
+from veil.node.homes.committee import CommitteeLink, ShareHolders
+from veil.node.homes.deposits import NameDeposits
+from veil.node.homes.keeper import FOLDER, NamesKeeper
+from veil.node.homes.standby import ask_committee
+from veil.node.peers.services import PERIOD_S, RETURN_S
+from veil.services.carrier.incoming import Incoming
+from veil.services.carrier.lookups import Lookups
+from veil.services.carrier.outgoing import Outgoing
+from veil.services.state import ServedInstance
+from veil.types import ReplicaKey
+from veil.wire.codec import decode, encode
+from veil.wire.objects import object_id
+from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, NamesDeposit, StandbyAnswer
+from veil.wire.peers.status import StatusRecord
+from veil.wire.placement.rounds import Renew
+from veil.wire.policy import DAY_S
+
+pytestmark = pytest.mark.looptime
+
+ADDRESS = "10.88.0.2"
+
+
+class Lender:
+    """Its gate admits every record: ``tests/unit/node/lying`` has the real one."""
+
+    def __init__(self, scene, name):
+        self.scene, self.name, self.identity = scene, name, Identity.generate()
+        self.peer, self.records = self.identity.peer_id, ()
+        self.mesh = scene.world.network.mesh(self.peer)
+        scene.world.register(self.identity, name=name)
+
+    def start(self):
+        scene, own = self.scene, World()
+        self.directory = scene.site(self.identity, self.mesh, self.name, own.store, own.reports)
+        self.keeper = NamesKeeper(
+            scene.directory / self.name,
+            self.mesh,
+            scene.world.projection,
+            LoopClock(),
+            lambda _, record: admitted(record.report.bound),
+        )
+        for protocol, handler in self.keeper.handlers.items():
+            self.mesh.serve(protocol, handler)
+        link = CommitteeLink(self.mesh, lambda: scene.committee, self.keeper.handlers)
+        self.directory.ask_committee = partial(ask_committee, link, lambda _: self.records)
+
+    def run(self, replica, status=READY):
+        self.records = (StatusRecord(number=1, report=Renew(bound(self.peer, replica), status)),)
+        key = ReplicaKey(HELLO, 1, replica).text
+        served = ServedInstance(address=ADDRESS, namespace="default", names=("pod", "hello"), own=False, instance=key)
+        self.directory._carrier.tell([served])
+
+    def lookups(self):
+        return Lookups(self.scene.state(self.name))
+
+    async def reaches(self, other):
+        """True if a connection to the Service gets through both carriers to the replica of ``other``."""
+        lookups, connections = self.lookups(), AsyncMock()
+        goal = lookups.goal(lookups.asker(ADDRESS), lookups.state.addresses.get("default/tapir", ""), 80)
+        targets = [target for target in goal.targets(80) if target.peer == other.peer] if goal else []
+        if not targets or lookups.address_of(other.peer) is None:
+            return False
+        await Outgoing(self.identity, self.lookups, connections).open_at(lookups, targets[0], goal.source)
+        try:
+            _, host, port, _ = Incoming(other.identity, other.lookups)._admit(connections.open.call_args.args[1], lambda _: None)
+        except Forbidden:
+            return False
+        return (host(), port) == (ADDRESS, 5432)
+
+
+class Outage(Scene):
+    async def begin(self, allowed="hello"):
+        """The lenders get their replicas only after the home node has gone."""
+        self.lab, self.city = Lender(self, "lab"), Lender(self, "city")
+        self.committee = ShareHolders((self.world.identity.peer_id, self.lab.peer, self.city.peer), 2)
+        for mesh in (self.world.mesh, self.lab.mesh, self.city.mesh):
+            await mesh.start()
+            mesh.allow(dict.fromkeys(self.committee.members, ()))
+            self.world.network.set_state(mesh.peer_id, PeerState.ALIVE)
+        self.lab.start()
+        self.city.start()
+        self.put("Service", "tapir", {"selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]})
+        rule = {"from": [{"podSelector": {"matchLabels": {"app": allowed}}}]}
+        self.put("NetworkPolicy", "only", {"podSelector": {}, "ingress": [rule]})
+        link = CommitteeLink(self.world.mesh, lambda: self.committee, {NAMES_DEPOSIT: AsyncMock()})
+        self.deposits = NameDeposits(link, LoopClock(), lambda: {SPACE: self.home.standby_names(SPACE)})
+        await self.deposits.sync()
+        self.world.network.set_state(self.world.identity.peer_id, PeerState.DEAD)
+        self.lab.run(0)
+        self.city.run(1)
+        await self.turns(4)
+        return self.lab, self.city
+
+    async def turns(self, count):
+        for _ in range(count):
+            await asyncio.sleep(PERIOD_S)
+            await self.lab.directory.sync()
+            await self.city.directory.sync()
+
+
+@pytest.fixture
+async def scene(tmp_path, monkeypatch):
+    for module in ("incoming", "outgoing"):
+        monkeypatch.setattr(f"veil.services.carrier.{module}.time", AsyncMock(time=LoopClock().now_s))
+    return await Outage(tmp_path).start()
+
+
+@pytest.mark.long(in_ci=True)
+async def test_replicas_that_have_moved_serve_each_other_for_three_days_and_after_restarts(scene):
+    lab, city = await scene.begin()
+    for hour in range(3 * 24):
+        await asyncio.sleep(3500)
+        if hour % 10 == 0:
+            lab.start()
+        for _ in range(4):
+            await scene.turns(1)
+            assert await lab.reaches(city), hour
+            assert await city.reaches(lab), hour
+        await asyncio.sleep(100 - 4 * PERIOD_S)
+
+
+async def test_names_follow_a_container_that_restarts(scene):
+    lab, city = await scene.begin()
+    for is_ready in (False, True):
+        city.run(1, replace(READY, ready=is_ready))
+        await scene.turns(2)
+        assert await lab.reaches(city) == is_ready
+
+
+async def test_network_policies_hold(scene):
+    lab, city = await scene.begin(allowed="another")
+    assert "default/tapir" in lab.lookups().state.addresses
+    assert not await lab.reaches(city)
+
+
+async def test_a_former_holder_is_refused(scene):
+    lab, city = await scene.begin()
+    lab.records = ()
+    await scene.turns(6)
+    assert not await lab.reaches(city)
+
+
+async def test_the_committees_word_expires(scene):
+    lab, city = await scene.begin()
+    scene.committee = None
+    await asyncio.sleep(DAY_S / 12)
+    await scene.turns(1)
+    assert not await lab.reaches(city)
+
+
+async def test_tickets_take_over_without_a_gap_when_the_home_node_is_back(scene):
+    lab, city = await scene.begin()
+    scene.world.network.set_state(scene.world.identity.peer_id, PeerState.ALIVE)
+    scene.ready(0, lab.peer)
+    scene.ready(1, city.peer)
+    await city.directory.sync()
+    assert await lab.reaches(city)
+    await asyncio.sleep(RETURN_S + 1)
+    await city.directory.sync()
+    assert not await lab.reaches(city)
+    await lab.directory.sync()
+    assert await lab.reaches(city)
+
+
+async def test_one_member_reads_no_name_and_invents_no_holder(scene):
+    lab, city = await scene.begin()
+    assert not any(b"tapir" in passage.payload for passage in scene.world.network.passed)
+
+    async def lie(sender, payload):
+        answer = decode(await city.keeper.handlers[STANDBY_NAMES](sender, payload), StandbyAnswer)
+        invented = replace(answer.replicas[0], peer=scene.world.other.peer_id)
+        return encode(replace(answer, replicas=(*answer.replicas, invented, invented)))
+
+    city.mesh.serve(STANDBY_NAMES, lie)
+    await scene.turns(1)
+    assert set(lab.lookups().space(SPACE).holders) == {lab.peer, city.peer}
+    with pytest.raises(Forbidden):
+        await lab.keeper.handlers[NAMES_DEPOSIT](city.peer, encode(NamesDeposit(SPACE, b"", 1, b"")))
+
+
+async def test_a_deposit_changes_with_the_names_alone_and_ends_with_its_namespace(scene):
+    lab, _ = await scene.begin()
+    scene.world.network.set_state(scene.world.identity.peer_id, PeerState.ALIVE)
+    await lab.keeper.sweep()
+    (path,) = (scene.directory / "lab" / FOLDER).iterdir()
+    before = path.read_bytes()
+    scene.ready(1, lab.peer)
+    await scene.deposits.sync()
+    assert path.read_bytes() == before
+    scene.put("Service", "second", {"selector": {"app": "hello"}, "ports": [{"port": 80}]})
+    await asyncio.sleep(PERIOD_S)
+    await scene.deposits.sync()
+    assert path.read_bytes() != before
+    scene.world.forget("Namespace", object_id("default", ""))
+    await lab.keeper.sweep()
+    assert not path.exists()

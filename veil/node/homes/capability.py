@@ -1,0 +1,65 @@
+"""Adds further home nodes and the committee's standby names to the node."""
+
+from collections.abc import Mapping
+from functools import partial
+
+from veil.mesh.ports import Handler
+from veil.node.homes.committee import CommitteeLink, ShareHolders
+from veil.node.homes.deposits import NameDeposits
+from veil.node.homes.further import FurtherHomes
+from veil.node.homes.keeper import NamesKeeper
+from veil.node.homes.keys import HomeKeys
+from veil.node.homes.standby import ask_committee
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.circles import Duty
+from veil.node.peers.services import PERIOD_S
+from veil.placement.gate.claims import needs_endorsements
+from veil.types import NamespaceId, PeerId
+from veil.wire.objects import namespace_id
+
+LOOK_S = 10.0
+SWEEP_S = 600.0
+
+
+class HomesCapability(Capability):
+    """Plays the three roles: home node, committee member and holder."""
+
+    def __init__(self, node: CoreParts) -> None:
+        base, state, placement, directory = node.base, node.state, node.work.placement, node.base.settings.directory
+        self._node = node
+        self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
+        self._keys = HomeKeys(directory, base.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
+        self._keeper = NamesKeeper(directory, state.mesh, state.projection, base.clock, placement.admit)
+        link = CommitteeLink(state.mesh, self._committee, self._keeper.handlers)
+        self._deposits = NameDeposits(link, base.clock, self._names)
+        node.traffic.service_directory.ask_committee = partial(ask_committee, link, placement.records_of)
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("further homes", self._further.sync, LOOK_S, needs_chain=True),
+            Periodic("home keys", self._complete_keys, LOOK_S, needs_chain=True),
+            Periodic("deposits of names", self._deposits.sync, PERIOD_S, needs_chain=True),
+            Periodic("kept names", self._keeper.sweep, SWEEP_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return self._keeper.handlers
+
+    async def _complete_keys(self) -> None:
+        before = self._node.state.contents.lendings
+        await self._keys.sync()
+        if self._node.state.contents.lendings != before:
+            self._node.circles.wake(Duty.OBJECTS)
+
+    def _committee(self) -> ShareHolders | None:
+        """Returns None where holders need no endorsements: a coordinator could then call any node a holder."""
+        local = self._node.work.placement.local
+        if local.epoch is None or not needs_endorsements(local.view):
+            return None
+        return ShareHolders(tuple(map(PeerId, local.epoch.key_epoch.committee)), local.epoch.key_epoch.threshold)
+
+    def _names(self) -> dict[NamespaceId, bytes]:
+        state, directory = self._node.state, self._node.traffic.service_directory
+        namespaces = map(namespace_id, filter(state.acting.acts, state.store.namespaces("Workload")))
+        return {namespace: directory.standby_names(namespace) for namespace in namespaces}

@@ -1,0 +1,37 @@
+"""Sends requests to the members of the key committee, of which this node may be one."""
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from veil.mesh.ports import Handler, Mesh, PeerState
+from veil.node.peers.reachability import ASK_DEADLINE_S
+from veil.types import PeerId
+
+
+class ShareHolders(NamedTuple):
+    """Names the members in the order of their shares."""
+
+    members: tuple[PeerId, ...]
+    threshold: int
+
+
+@dataclass(frozen=True, slots=True)
+class CommitteeLink:
+    """Reaches the present ``committee``, which is None while none can stand in. ``own`` has this node's handlers."""
+
+    mesh: Mesh
+    committee: Callable[[], ShareHolders | None]
+    own: Mapping[str, Handler]
+
+    async def ask(self, member: PeerId, protocol: str, payload: bytes) -> bytes:
+        """Returns a member's answer. Raises VeilError."""
+        if member == self.mesh.peer_id:
+            return await self.own[protocol](member, payload)
+        return await self.mesh.request(member, protocol, payload, deadline_s=ASK_DEADLINE_S)
+
+
+def alive_among(mesh: Mesh, peers: Collection[PeerId]) -> dict[PeerId, int]:
+    """Returns those of ``peers`` that this node sees alive, with their incarnations."""
+    alive = {member.peer: member.incarnation for member in mesh.members() if member.state is PeerState.ALIVE} | {mesh.peer_id: 0}
+    return {peer: alive[peer] for peer in peers if peer in alive}

@@ -1,0 +1,78 @@
+"""The acting home node leaves its namespaces' names with the committee, for the time when it is off.
+
+The names and NetworkPolicies are in a box, and each member gets one share of its key. So fewer members than decrypt a demand
+read nothing. The box names no replicas, and so changes only with the owner's objects.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from nacl.secret import SecretBox
+
+from veil.errors import VeilError
+from veil.fhe.sharing import split_secret
+from veil.identity import peer_id_text
+from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
+from veil.types import Clock, NamespaceId, PeerId
+from veil.wire.codec import encode
+from veil.wire.peers.services import NAMES_DEPOSIT, NamesDeposit
+from veil.wire.sealed import new_content_key, pad
+
+log = logging.getLogger(__name__)
+
+REPEAT_S = 600.0
+"""How often a member gets the same deposit again: another home node may have replaced it."""
+
+
+@dataclass(slots=True)
+class _Sealed:
+    names: bytes
+    committee: ShareHolders
+    deposits: dict[PeerId, bytes]
+    delivered: dict[PeerId, tuple[int, float]] = field(default_factory=dict)
+    """Which incarnation of each member has taken its deposit, and when. A member may come back with an empty disk."""
+
+
+class NameDeposits:
+    """Keeps the committee's copies current. ``names`` returns the StandbyNames of each namespace for which this node acts."""
+
+    def __init__(self, link: CommitteeLink, clock: Clock, names: Callable[[], dict[NamespaceId, bytes]]) -> None:
+        self._link = link
+        self._clock = clock
+        self._names = names
+        self._sealed: dict[NamespaceId, _Sealed] = {}
+
+    async def sync(self) -> None:
+        """Sends each member what it lacks. Level-triggered."""
+        if (committee := self._link.committee()) is None:
+            return
+        before, self._sealed = self._sealed, {}
+        for namespace, names in self._names().items():
+            sealed = before.get(namespace)
+            if sealed is None or (sealed.names, sealed.committee) != (names, committee):
+                sealed = _seal(namespace, names, committee)
+            self._sealed[namespace] = sealed
+        await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
+
+    async def _deliver(self, member: PeerId, incarnation: int) -> None:
+        for sealed in self._sealed.values():
+            taken_by, taken_s = sealed.delivered.get(member, (None, 0.0))
+            if taken_by == incarnation and self._clock.monotonic_s() - taken_s < REPEAT_S:
+                continue
+            try:
+                await self._link.ask(member, NAMES_DEPOSIT, sealed.deposits[member])
+            except VeilError as error:
+                log.debug("%s has not taken a namespace's names: %s", peer_id_text(member)[-8:], error.message)
+            else:
+                sealed.delivered[member] = incarnation, self._clock.monotonic_s()
+
+
+def _seal(namespace: NamespaceId, names: bytes, committee: ShareHolders) -> _Sealed:
+    key = new_content_key().reveal()
+    box, shares = bytes(SecretBox(key).encrypt(pad(names))), split_secret(key, len(committee.members), committee.threshold)
+    deposits = {}
+    for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
+        deposits[member] = encode(NamesDeposit(namespace=namespace, box=box, number=number, share=share))
+    return _Sealed(names, committee, deposits)

@@ -1,0 +1,56 @@
+"""The acting home node makes its organisation's further machines home nodes, where the owner has not chosen any.
+
+Only a node whose account owns the namespace is added. Its organisation has approved it, and it could name itself.
+"""
+
+import logging
+from collections.abc import Callable
+
+from veil.access.access import Access
+from veil.chain.ports import Registry
+from veil.homes.automatic import has_automatic_homes
+from veil.mesh.ports import Mesh
+from veil.node.homes.committee import alive_among
+from veil.store.objects import ObjectStore
+from veil.types import NamespaceId, PeerId
+from veil.wire.objects import KINDS, namespace_id, object_id
+
+log = logging.getLogger(__name__)
+
+HOMES_MAX = 3
+"""How many home nodes the registry accepts."""
+
+
+class FurtherHomes:
+    """Completes lists of home nodes. ``acts`` says whether this node is in charge of a namespace."""
+
+    def __init__(self, chain: Registry, mesh: Mesh, store: ObjectStore, access: Access, acts: Callable[[str], bool]) -> None:
+        self._chain = chain
+        self._mesh = mesh
+        self._store = store
+        self._access = access
+        self._acts = acts
+
+    async def sync(self) -> None:
+        """Adds machines that run, and drops those that have left. Level-triggered. Raises what the chain does."""
+        for obj in filter(has_automatic_homes, self._store.list("Namespace")):
+            name = obj["metadata"]["name"]
+            namespace = namespace_id(name)
+            if (
+                self._chain.standstill
+                or not self._acts(name)
+                or (homes := self._wanted(namespace)) == self._access.homes(namespace)
+            ):
+                continue
+            newest = await self._chain.object_state(KINDS["Namespace"], object_id(name, ""))
+            if newest.generation == obj["metadata"]["generation"]:  # or the owner may just have chosen
+                await self._chain.set_home_peers(namespace, homes)
+                log.info("namespace %s has %d home nodes now", name, len(homes))
+
+    def _wanted(self, namespace: NamespaceId) -> tuple[PeerId, ...]:
+        access = self._access
+        kept = [home for home in access.homes(namespace) if access.is_member(home)]
+        if not all(access.is_own(home, namespace) for home in kept):
+            return access.homes(namespace)
+        running = alive_among(self._mesh, access.siblings(self._mesh.peer_id))
+        return (*kept, *(peer for peer in running if peer not in kept and access.is_own(peer, namespace)))[:HOMES_MAX]

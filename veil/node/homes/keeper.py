@@ -1,0 +1,121 @@
+"""A committee member keeps the deposits of home nodes, and answers a namespace's holders while it sees no home node alive.
+
+It gives a holder its share of the names' key, and says which other holders have reported. Its own gate decides who is a holder.
+"""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from veil.durable import replace_file
+from veil.errors import Forbidden, Unavailable, WireInvalid
+from veil.mesh.ports import Handler, Mesh
+from veil.node.homes.committee import alive_among
+from veil.node.peers.services import PERIOD_S
+from veil.placement.holder import Holder
+from veil.store.projection import Projection
+from veil.types import Clock, NamespaceId, PeerId, namespace_of
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.objects import KINDS
+from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, HeldReplica, NamesDeposit, StandbyAnswer, StandbyQuestion
+from veil.wire.peers.status import StatusRecord
+from veil.wire.placement.rounds import Renew
+
+FOLDER = "standby-names"
+
+LISTEN_S = 2 * PERIOD_S
+"""How long a member only listens at first, so that its first list has all holders."""
+
+REPORT_S = 5 * PERIOD_S
+"""How long a holder's report counts."""
+
+
+@dataclass(slots=True)
+class _Reports:
+    since_s: float
+    by_holder: dict[PeerId, tuple[float, list[HeldReplica]]] = field(default_factory=dict)
+
+
+class NamesKeeper:
+    """Serves home nodes and holders. ``admit`` is the node's gate."""
+
+    def __init__(
+        self,
+        directory: Path,
+        mesh: Mesh,
+        projection: Projection,
+        clock: Clock,
+        admit: Callable[[PeerId, StatusRecord], Holder | None],
+    ) -> None:
+        self._folder = directory / FOLDER
+        self._mesh = mesh
+        self._projection = projection
+        self._clock = clock
+        self._admit = admit
+        self._reports: dict[NamespaceId, _Reports] = {}
+        self._writing = asyncio.Lock()
+        self.handlers: dict[str, Handler] = {NAMES_DEPOSIT: self._take, STANDBY_NAMES: self._answer}
+
+    async def sweep(self) -> None:
+        """Forgets deleted namespaces, and old reports. The projection must have caught up."""
+        for namespace in list(self._reports):
+            self._expire(namespace)
+        async with self._writing:
+            wanted = {self._path(namespace_of(row.object_id)) for row in self._projection.objects(KINDS["Namespace"])}
+            for path in set(self._folder.glob("*")) - wanted:
+                path.unlink()
+
+    def _path(self, namespace: NamespaceId) -> Path:
+        """Returns the file for the namespace's present life: the next owner of its name gets nothing."""
+        return self._folder / (namespace + self._projection.life(namespace).name).hex()
+
+    async def _take(self, sender: PeerId, payload: bytes) -> bytes:
+        namespace = decode(payload, NamesDeposit).namespace
+        if sender not in self._projection.namespace(namespace).homes:
+            raise Forbidden("only a home node leaves the names of a namespace")
+        try:
+            async with self._writing:
+                await asyncio.to_thread(replace_file, self._path(namespace), payload)
+        except OSError as error:
+            raise Unavailable(f"this node cannot store the names: {error.strerror}") from error
+        return b""
+
+    async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
+        question, now_s = decode(payload, StandbyQuestion), self._clock.monotonic_s()
+        namespace = question.namespace
+        if alive_among(self._mesh, self._projection.namespace(namespace).homes):
+            raise Forbidden("a home node of the namespace is alive", hint="ask that node")
+        if not (held := self._held(sender, question)):
+            raise Forbidden("the requesting node holds no replica of the namespace")
+        self._expire(namespace)
+        reports = self._reports.setdefault(namespace, _Reports(now_s))
+        reports.by_holder[sender] = now_s, held
+        if now_s - reports.since_s < LISTEN_S:
+            raise Unavailable("this node still listens for the namespace's holders")
+        replicas = tuple(replica for _, reported in reports.by_holder.values() for replica in reported)
+        deposit = self._deposit(namespace)
+        is_known = deposit is not None and sha256(deposit.box) == question.known
+        return encode(StandbyAnswer(replicas=replicas, deposit=None if is_known else deposit))
+
+    def _held(self, sender: PeerId, question: StandbyQuestion) -> list[HeldReplica]:
+        held = {}
+        for record in question.records:
+            holder = self._admit(sender, record)
+            if holder is not None and holder.key.namespace_id == question.namespace and isinstance(record.report, Renew):
+                status = record.report.status
+                held[holder.key] = HeldReplica(sender, *holder.key, is_running=status.phase == "Running", is_ready=status.ready)
+        return list(held.values())
+
+    def _expire(self, namespace: NamespaceId) -> None:
+        if (reports := self._reports.get(namespace)) is not None:
+            oldest_s = self._clock.monotonic_s() - REPORT_S
+            reports.by_holder = {peer: report for peer, report in reports.by_holder.items() if report[0] > oldest_s}
+            if not reports.by_holder:
+                del self._reports[namespace]
+
+    def _deposit(self, namespace: NamespaceId) -> NamesDeposit | None:
+        try:
+            return decode(self._path(namespace).read_bytes(), NamesDeposit)
+        except (FileNotFoundError, WireInvalid):
+            return None

@@ -1,0 +1,87 @@
+"""A new home node gets the keys of older workloads from the other home nodes, and keeps them on its disk.
+
+Other objects are sealed again for it (:mod:`veil.objects.resealing`). For a workload that would be a rollout.
+"""
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Mapping
+from pathlib import Path
+
+from veil.durable import replace_file
+from veil.errors import VeilError
+from veil.identity import Identity, seal
+from veil.objects.contents import Contents
+from veil.store.envelopes import envelope_of
+from veil.store.projection import Projection
+from veil.types import Digest, NamespaceId, Secret, namespace_of
+from veil.wire.objects import KINDS, Envelope
+
+log = logging.getLogger(__name__)
+
+FOLDER = "home-keys"
+
+
+class HomeKeys:
+    """Completes the keys of ``contents``. ``fetch`` returns those that a namespace's other home nodes have, by part."""
+
+    def __init__(
+        self,
+        directory: Path,
+        identity: Identity,
+        projection: Projection,
+        contents: Contents,
+        fetch: Callable[[NamespaceId], Awaitable[Mapping[Digest, bytes]]],
+    ) -> None:
+        self._folder = directory / FOLDER
+        self._identity = identity
+        self._projection = projection
+        self._contents = contents
+        self._fetch = fetch
+        self._sealed_here: set[Digest] = set()
+        self._adopted: set[Digest] = set()
+
+    async def sync(self) -> None:
+        """Gets the keys that are missing, and deletes those that this node needs no more. Level-triggered."""
+        parts, fetched = self._parts(), dict[NamespaceId, Mapping[Digest, bytes]]()
+        self._sealed_here.intersection_update(parts)
+        if ended := self._adopted - parts.keys():
+            self._contents.lend({}, life=b"", instead_of=ended)
+            self._adopted -= ended
+        if stored := set(self._folder.glob("*")):
+            for path in stored - {self._path(envelope, digest) for digest, envelope in parts.items()}:
+                path.unlink()
+        for digest in parts.keys() - self._sealed_here:
+            try:
+                await self._complete(parts[digest], digest, fetched)
+            except VeilError as error:
+                log.debug("this home node lacks a key of %s: %s", parts[digest].name, error.message)
+
+    def _parts(self) -> dict[Digest, Envelope]:
+        parts: dict[Digest, Envelope] = {}
+        for row in self._projection.objects(KINDS["Workload"]):
+            is_home = self._identity.peer_id in self._projection.namespace(namespace_of(row.object_id)).homes
+            if is_home and (envelope := envelope_of(row)) is not None:
+                parts |= {Digest(digest): envelope for digest in (envelope.resources, envelope.template) if digest}
+        return parts
+
+    def _path(self, envelope: Envelope, digest: Digest) -> Path:
+        return self._folder / (digest + self._projection.life(envelope.object_id).name).hex()
+
+    async def _complete(self, envelope: Envelope, digest: Digest, fetched: dict[NamespaceId, Mapping[Digest, bytes]]) -> None:
+        if digest in self._adopted and await self._contents.key(envelope, digest):
+            return
+        if self._identity.peer_id in await self._contents.readers(envelope, digest):
+            self._sealed_here.add(digest)
+            return
+        namespace, path = namespace_of(envelope.object_id), self._path(envelope, digest)
+        if path.exists():
+            await self._contents.adopt(envelope, digest, Secret(self._identity.open(path.read_bytes())))
+        else:
+            if namespace not in fetched:
+                fetched[namespace] = await self._fetch(namespace)
+            if (key := fetched[namespace].get(digest)) is None:
+                return
+            await self._contents.adopt(envelope, digest, Secret(key))
+            await asyncio.to_thread(replace_file, path, seal(self._identity.peer_id, key))
+        self._adopted.add(digest)

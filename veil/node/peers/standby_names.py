@@ -1,0 +1,48 @@
+"""Joins the names that a home node has left behind with the holders that the committee confirms. Pure."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from veil.types import PeerId
+from veil.wire.objects import object_id
+from veil.wire.peers.services import HeldReplica, ReadyReplica, StandbyNames
+
+
+class CommitteeView(NamedTuple):
+    """Holds what the committee says of a namespace. ``names`` is None if it has none; ``digest`` is that of their box."""
+
+    replicas: Sequence[HeldReplica]
+    names: StandbyNames | None
+    digest: bytes
+
+    @property
+    def holders(self) -> tuple[PeerId, ...]:
+        return tuple(sorted({PeerId(held.peer) for held in self.replicas}))
+
+
+def with_replicas(names: StandbyNames, namespace: str, replicas: Sequence[HeldReplica]) -> StandbyNames:
+    """Returns ``names`` with exactly these replicas behind them, and with their nodes in the policies."""
+    by_workload: dict[bytes, list[HeldReplica]] = defaultdict(list)
+    for held in sorted(replicas, key=lambda held: (held.generation, held.replica, held.peer)):
+        by_workload[held.object_id].append(held)
+
+    def ready(workload: str, accepts_unready: bool) -> tuple[ReadyReplica, ...]:
+        return tuple(
+            ReadyReplica(peer=held.peer, generation=held.generation, replica=held.replica)
+            for held in by_workload[object_id(namespace, workload)]
+            if held.is_ready or (accepts_unready and held.is_running)
+        )
+
+    def nodes(workload: str) -> tuple[bytes, ...]:
+        return tuple(sorted({held.peer for held in by_workload[object_id(namespace, workload)]}))
+
+    services, unready = [], set(names.unready)
+    for service in names.services:
+        backends = (replace(backend, ready=ready(backend.name, service.name in unready)) for backend in service.workloads)
+        services.append(replace(service, workloads=tuple(backends)))
+    if (policies := names.policies) is not None:
+        policies = replace(policies, workloads=tuple(replace(ruled, peers=nodes(ruled.name)) for ruled in policies.workloads))
+    return replace(names, services=tuple(services), policies=policies)
