@@ -21,8 +21,11 @@ bench-mesh: setup ## who is alive, 30 nodes beside 30 agents of HashiCorp's serf
 	@command -v serf >/dev/null || DEBIAN_FRONTEND=noninteractive $(SUDO) apt-get install -y -qq --no-install-recommends serf >/dev/null
 	@$(SUDO) $(CURDIR)/$(BIN)/python -m bench.mesh --nodes 30 --beside serf
 
-bench-members-chain: setup $(GETH) $(COMETBFT) ## four validators: time to a final block, memory, the disk of an idle day and of 10,000 objects (seven minutes)
+bench-members-chain: setup $(GETH) $(COMETBFT) ## four validators: time to a final block, memory, the disk of 10,000 objects (seven minutes)
 	@$(BIN)/python -m bench.chain.members
+
+bench-idle-year: setup $(GETH) $(COMETBFT) ## the members' chain: disk and time to catch up, extrapolated to an idle year (ten minutes)
+	@$(BIN)/python -m bench.chain.idle_year
 
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
 	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard

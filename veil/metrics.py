@@ -36,6 +36,9 @@ TRANSACTIONS = Counter(
 BALANCE = Gauge("veil_operator_balance_wei", "Balance of the operator's account, which pays for transactions.", registry=REGISTRY)
 BALANCE.set(UNKNOWN)
 
+CHAIN_DISK_LEFT = Gauge("veil_chain_disk_left_seconds", "How long the disk of the members' chain lasts.", registry=REGISTRY)
+CHAIN_DISK_LEFT.set(UNKNOWN)
+
 # the mesh
 
 CONNECTIONS = Gauge("veil_mesh_connections", "Members that this node has a connection with.", registry=REGISTRY)

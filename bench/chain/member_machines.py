@@ -6,7 +6,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager, closing, nullcontext, suppress
 from pathlib import Path
 
@@ -61,8 +61,8 @@ class MemberMachine:
         prepare(self.directory, genesis, self.host, peers, port=self.port, rpc_port=self.rpc_port)
         self.start()
 
-    def start(self) -> None:
-        command = [sys.executable, "-m", "veil", "chain", "run", "--dir", str(self.directory)]
+    def start(self, module: Sequence[str] = ("veil", "chain", "run")) -> None:
+        command = [sys.executable, "-m", *module, "--dir", str(self.directory)]
         with self.log.open("ab") as log, self._inside():
             self.process = subprocess.Popen(
                 command, stdout=log, stderr=log, cwd=self.source, env=os.environ | {FOLDERS: PROGRAMS}
@@ -176,6 +176,17 @@ class MemberMachines:
         self._stack.push_async_callback(machine.chain.close)
         await machine.chain.start()
         machine.council = Council(machine.chain, self.deployment.council)
+
+    async def three(self, machines: list[MemberMachine], policy: ClusterPolicy = NEW_CLUSTER) -> None:
+        """Makes validators of three organisations, which know each other. The first has a namespace."""
+        first, second, third = machines
+        await self.found(*machines, policy=policy)
+        await asyncio.gather(first.make_namespace(), self.admit(second, first))
+        await self.admit(third, first, second)
+        for machine in machines:
+            await machine.until(lambda status: len(status.validators) == 3 and status.peers == 2)
+        for machine in machines:
+            await machine.until(lambda _, files=machine.files: len(files.read_peers()) == 2)  # type: ignore[misc]
 
     async def four(self, machines: list[MemberMachine]) -> None:
         """Makes validators of three organisations and, last in the list, a witness."""

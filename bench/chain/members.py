@@ -1,6 +1,6 @@
 """Measures the members' chain with four validators on this machine: time to a final block, memory, processor and disk.
 
-The idle day is extrapolated from ``--idle-s``. Sizes are those of the files while the programs run, before they compact them.
+Sizes are those of the files while the programs run, before they compact them.
 """
 
 import argparse
@@ -14,7 +14,6 @@ import time
 from pathlib import Path
 
 from bench.chain.member_machines import MemberMachine, member_machines
-from veil.members_chain.rules.blocks import IDLE_S
 
 AT_ONCE = 500
 ENVELOPE_BYTES = 200
@@ -45,12 +44,11 @@ async def writes(machine: MemberMachine, count: int) -> dict[str, object]:
 
 
 async def idle(machine: MemberMachine, seconds: float) -> dict[str, object]:
-    await asyncio.sleep(min(seconds, IDLE_S / 2))
-    size, used_s, first = stored_bytes(machine), processor_s(machine), await machine.geth.block()
+    await asyncio.sleep(min(seconds, 10))
+    used_s, first = processor_s(machine), await machine.geth.block()
     await asyncio.sleep(seconds)
     return {
         "idle_blocks": (await machine.geth.block()).number - first.number,
-        "idle_day_extrapolated_mb": round((stored_bytes(machine) - size) * 86_400 / seconds / MB),
         "idle_core_percent": round(100 * (processor_s(machine) - used_s) / seconds, 1),
         "idle_rss_mb": memory_mb(machine),
     }

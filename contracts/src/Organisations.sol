@@ -18,6 +18,7 @@ abstract contract Organisations is Membership {
     error WrongName(bytes32 label);
     error NameTaken(bytes32 label);
     error LastOrganisation(address organisation);
+    error ValidatorsChanged();
 
     /// @notice Store the record of an organisation that an administrator approved, with its member nodes. The first node gets
     /// the seat, and its operator becomes the key. An administrator or the operator of these nodes may call this.
@@ -68,12 +69,18 @@ abstract contract Organisations is Membership {
     }
 
     /// @notice The account of a seat or a witness sets its Ed25519 key for the members' chain; 0 withdraws it. No pause stops this.
-    function setValidator(bytes32 key) external {
+    function setValidator(bytes32 key) public {
         address organisation = _organisation(msg.sender);
         Organisation storage o = organisationsStorage().records[organisation];
         if (o.joined == 0 || msg.sender != _seatAccount(organisation, o)) revert NotSeat(msg.sender);
         o.validator = key;
         _publish(organisation);
+    }
+
+    /// @notice As setValidator(0), if `seen` is the keccak256 of the keys of validators(). So two that stop at once do not both go.
+    function withdrawValidator(bytes32 seen) external {
+        if (keccak256(abi.encodePacked(validators())) != seen) revert ValidatorsChanged();
+        setValidator(0);
     }
 
     /// @notice End a record, and remove its nodes as removeNode does. The last organisation of a founded cluster stays.
@@ -116,7 +123,7 @@ abstract contract Organisations is Membership {
     }
 
     /// @notice The keys of the validators. A key that two records name counts once, so copying a key takes nothing from its owner.
-    function validators() external view returns (bytes32[] memory keys) {
+    function validators() public view returns (bytes32[] memory keys) {
         address[] memory ids = organisationsStorage().present;
         keys = new bytes32[](ids.length);
         uint256 count = 0;

@@ -176,6 +176,20 @@ contract CouncilTest is Founded {
         require(records.validators().length == 0, "two votes of three end it");
     }
 
+    function test_of_two_validators_that_withdraw_at_once_one_stays() public {
+        _validate(1, "one");
+        _validate(2, "two");
+        _validate(3, "three");
+        bytes32 seen = keccak256(abi.encodePacked(records.validators()));
+        refused(9, Organisations.NotSeat.selector);
+        records.withdrawValidator(seen);
+        by(1);
+        records.withdrawValidator(seen);
+        refused(2, Organisations.ValidatorsChanged.selector);
+        records.withdrawValidator(seen);
+        require(records.validators().length == 2, "a majority");
+    }
+
     function test_only_a_seat_has_a_validator_and_a_copy_counts_once() public {
         admit(4, JoinKind.Node, 3);
         VM.expectPartialRevert(Organisations.NotSeat.selector);

@@ -47,6 +47,11 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "the operator of {{ $labels.instance }} has no ether left within a week"}
+      - alert: VeilChainDiskFills
+        expr: veil_chain_disk_left_seconds < 42 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "the disk of the members' chain on {{ $labels.instance }} is full within six weeks"}
 
       - alert: VeilMembersAway
         expr: sum by (instance) (veil_mesh_members{state!="alive"}) > sum by (instance) (veil_mesh_members) / 3

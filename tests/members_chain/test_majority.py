@@ -15,11 +15,7 @@ from veil.members_chain.status import chain_status
 async def test_a_validator_that_is_lost_after_voting_is_removed_and_stays_out_until_a_vote(tmp_path: Path, veil_chain) -> None:
     async with member_machines(tmp_path) as cluster:
         alpha, beta, gamma = machines = [await cluster.add(name) for name in ("alpha", "beta", "gamma")]
-        await cluster.found(*machines)
-        await cluster.admit(beta, alpha)
-        await cluster.admit(gamma, alpha, beta)
-        await alpha.until(lambda status: len(status.validators) == 3)
-        await alpha.make_namespace()
+        await cluster.three(machines)
         await level(*machines)
         comet = CometClient(alpha.files.comet_socket)
 
@@ -27,7 +23,7 @@ async def test_a_validator_that_is_lost_after_voting_is_removed_and_stays_out_un
             is_stopped = (await chain_status(alpha.directory)).is_stopped
             return is_stopped and gamma.files.validator().peer_id in (await comet.voting()).votes
 
-        await beta.stop()
+        beta.kill()
         assert await comet.broadcast(await transaction(gamma))
         await alpha.eventually(has_voted)
         gamma.kill()

@@ -1,6 +1,7 @@
 """A chain that release 0.8.0 began goes on while its machines are updated one by one."""
 
 import asyncio
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,11 +12,13 @@ from msgspec.structs import replace
 from bench.chain.member_machines import MemberMachine, level, member_machines
 from tests.upgrade.released import check_out
 from veil.members_chain.programs.user import runs_as_root
+from veil.members_chain.status import OLD_SERVICE, UPDATE_HINT
 from veil.wire.policy import NEW_CLUSTER, write_policy
 
 
 async def update(machine: MemberMachine) -> None:
     assert runs_as_root(machine.files)
+    await machine.until(lambda status: (OLD_SERVICE, UPDATE_HINT) in status.warnings)
     head = await machine.geth.block()
     await machine.stop()
     machine.source = None
@@ -24,6 +27,7 @@ async def update(machine: MemberMachine) -> None:
     await machine.until(lambda _: "ready to sign" in machine.log.read_text())
     assert int(machine.log.read_text().partition("at block ")[2].partition(",")[0]) >= head.number, "it has kept its blocks"
     assert not runs_as_root(machine.files)
+    await machine.until(lambda status: not status.warnings)
 
 
 @pytest.mark.timeout(360)
@@ -38,6 +42,12 @@ async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chai
 
         await update(alpha)
         await alpha.make_namespace()
+        await alpha.stop()
+        await beta.make_namespace()  # validators of 0.8.0 go on without one that has withdrawn
+        shutil.rmtree(alpha.files.root / "data")  # it replays their blocks
+        alpha.start()
+        await beta.until(lambda status: len(status.validators) == 3)
+        await level(beta, alpha)
         removal = ("recover", tmp_path / "key.json", "--without", "gamma")
         assert "--least-version 0.9.0" in await veil_chain(alpha, *removal, exit_code=1)
         await alpha.until(lambda status: status.age_s > 5)  # 0.8.0 removes no validator that has voted for the next block

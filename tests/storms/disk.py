@@ -24,12 +24,12 @@ class Disk:
         self._point = point
         mount_tmpfs(point, SIZE_BYTES)
 
-    def fill(self) -> None:
+    def fill(self, left_bytes: int = LEFT_BYTES) -> None:
         """Raises OSError when it is written to faster than it can be filled."""
         for attempt in range(_ATTEMPTS):
             held = os.statvfs(self._point)
             try:
-                self._resize((held.f_blocks - held.f_bfree) * held.f_frsize + LEFT_BYTES * (attempt + 1))
+                self._resize((held.f_blocks - held.f_bfree) * held.f_frsize + left_bytes + LEFT_BYTES * attempt)
                 return
             except OSError as error:
                 refused = error

@@ -28,7 +28,7 @@ class LaterBlocks:
     """Implements :class:`veil.ceremony.joint.ports.Blocks`. A block is confirmed when it has reached ``level``.
 
     ``send_empty`` sends a transaction that changes nothing, and returns when it is mined; None if there is no account.
-    ``note`` informs the operator.
+    ``note`` informs the operator. ``wake`` asks a members' chain for a block, which needs no transaction.
     """
 
     def __init__(
@@ -38,8 +38,10 @@ class LaterBlocks:
         *,
         send_empty: Callable[[], Awaitable[object]] | None,
         note: Callable[[str], None],
+        wake: Callable[[], Awaitable[None]] | None = None,
         clock: Clock | None = None,
     ) -> None:
+        self._wake = wake
         self._endpoints = endpoints
         self._level = level
         self._send_empty = send_empty
@@ -65,6 +67,8 @@ class LaterBlocks:
 
     async def confirmed_hash(self, number: int) -> bytes | None:
         found = await self._hash(number)
+        if found is None and self._wake and number == self._newest + 1:
+            await self._wake()
         if found is None and self._clock.monotonic_s() - self._moved_s >= STILL_S:
             while found is None and await self._made_a_block():
                 found = await self._hash(number)

@@ -137,6 +137,7 @@ _MEANINGS: dict[str, Meaning] = {
     "PeerTaken": Meaning(Conflict, "peer {0} is already a node or a witness", "use a new peer key"),
     "UnknownOrganisation": Meaning(NotFound, "the registry has no record of the organisation {0}", _LIST),
     "NotOrganisationKey": Meaning(Forbidden, "{1} is not the key of the organisation {0}", "name its key with --keystore"),
+    "ValidatorsChanged": Meaning(Conflict, "the validators have changed meanwhile", "see `veil chain status`"),
     "NotSeat": Meaning(Forbidden, "{0} is not the account of a seat or a witness", _LIST),
     "NotOwnNode": Meaning(Conflict, "node {0} is no member node of the organisation {1}", _LIST),
     "WrongName": Meaning(InvalidInput, "{0} cannot be the name of an organisation", "use a DNS label that begins with a letter"),

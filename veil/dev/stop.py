@@ -14,6 +14,9 @@ from veil.dev.processes import stop as stop_processes
 from veil.dev.start import chosen_nodes
 from veil.dev.steps import Steps
 
+CHAIN_GRACE_S = 60.0
+"""A validator withdraws before its programs stop."""
+
 
 async def stop(layout: Layout, steps: Steps) -> None:
     """End all that runs, also what a kill left; every file stays. Raises NotFound, ConfigInvalid."""
@@ -29,7 +32,7 @@ async def stop(layout: Layout, steps: Steps) -> None:
             await asyncio.gather(*(end_containers(layout, record.runtime, node) for node in record.nodes))
         with steps.step("chain stopped, its state written"):
             await DevChain(layout.chain).stop()
-            await asyncio.to_thread(stop_processes, record.of_service("chain"))
+            await asyncio.to_thread(stop_processes, record.of_service("chain"), grace_s=CHAIN_GRACE_S)
         steps.note(f"`{layout.command('start')}` brings the cluster back")
 
 
@@ -44,8 +47,8 @@ async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
             await end_containers(layout, record.runtime, node)
         if validator := record.process(f"{name}/chain"):
             with steps.step("its part of the members' chain stopped"):
-                await asyncio.to_thread(stop_processes, [validator])
-            steps.note("the chain needs all three machines: containers keep running, and changes wait")
+                await asyncio.to_thread(stop_processes, [validator], grace_s=CHAIN_GRACE_S)
+            steps.note("the chain goes on while the other two machines run: see `veil status`")
         steps.note(f"`{layout.command(f'start {name}')}` brings it back")
 
 

@@ -26,6 +26,7 @@ async def add_chain(directory: Path, report: Obj) -> None:
         "block": status.height,
         "stopped": status.is_stopped,
         "needed": status.needed,
+        "warnings": [{"message": problem, "hint": step} for problem, step in status.warnings],
         "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
     }
     silent = status.silent

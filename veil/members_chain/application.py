@@ -12,7 +12,7 @@ from veil.durable import replace_file
 from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.history import MembershipHistory
-from veil.members_chain.mempool import TransactionCarrier
+from veil.members_chain.mempool import BLOCK_REQUEST, TransactionCarrier, block_request
 from veil.members_chain.programs.comet_setup import comet_id
 from veil.members_chain.programs.geth import GethClient
 from veil.members_chain.registry import RegistryReader
@@ -71,6 +71,11 @@ class ChainApplication:
         recent = range(self.head.number - TAKES_BLOCKS - 1, self.head.number + 1)
         return set(map(comet_id, {peer for number in recent for peer in self._history.after(number).peers}))
 
+    @property
+    def is_settled(self) -> bool:
+        """True if the present validators have made the newest block, so that no former one is needed."""
+        return self._history.after(self.head.number - TAKES_BLOCKS).validators == self.membership.validators
+
     def is_retired(self, key: bytes) -> bool:
         """True if the key was removed, and no block needs its vote any more."""
         return key in self._history.after(self.head.number - TAKES_BLOCKS).removed
@@ -88,6 +93,8 @@ class ChainApplication:
         return self._history.opening_heights() + self._decided - self._genesis.start.number, self._hash()
 
     async def holds(self, transaction: bytes, *, again: bool) -> bool:
+        if transaction.startswith(BLOCK_REQUEST):  # its sender may be a block ahead
+            return transaction in (block_request(self.head.number), block_request(self.head.number + 1))
         if transaction.startswith(_REMOVAL):
             removal = await self._removal_among([transaction])
             if removal and removal.bars:

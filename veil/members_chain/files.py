@@ -44,6 +44,8 @@ class ChainFiles:
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
         self.geth = self.root / "data" / "geth"
+        self.drain = self.root / "data" / "drain.json"
+        self.free_space = self.root / "data" / "free-space.json"
         self.programs = self.root / "programs"
         """Has what geth and CometBFT write beside their databases. The names of their sockets are links into it."""
         self.geth_socket = self.root / "geth.sock"
@@ -53,6 +55,9 @@ class ChainFiles:
     def consensus(self, genesis: Genesis) -> Path:
         """Returns CometBFT's folder, which is a new one after a recovery."""
         return self.root / "data" / f"consensus-{genesis.digest.hex()[:16]}"
+
+    def verdict(self, genesis: Genesis) -> Path:
+        return self.consensus(genesis) / "verdict.json"
 
     def last_signed(self, genesis: Genesis) -> Path:
         return self.programs / f"signed-{genesis.digest.hex()[:16]}.json"

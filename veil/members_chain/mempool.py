@@ -21,6 +21,14 @@ HELD_BLOCKS = 5
 SWEEP_S = 5.0
 """How often the transactions that still wait in geth's pool are spread again."""
 
+BLOCK_REQUEST = b"?"
+"""No transaction of Ethereum begins like this."""
+
+
+def block_request(head: int) -> bytes:
+    """Returns what wakes the validators for the block after ``head``. It gets into no block, and release 0.8.0 drops it."""
+    return BLOCK_REQUEST + head.to_bytes(8)
+
 
 class TransactionCarrier:
     """Lives as long as one run of CometBFT."""

@@ -18,11 +18,11 @@ from veil.members_chain.registry import RegistryReader, ValidatorSeat
 from veil.members_chain.rules.genesis import ConsensusStart, ValidatorBars
 from veil.members_chain.rules.membership import ChainMembership
 from veil.members_chain.rules.removals import SignedRemoval, signatures_needed
-from veil.members_chain.status import STOPPED_S, ChainStatus, chain_status
+from veil.members_chain.status import ChainStatus, chain_status
 from veil.wire.compatibility import BARRED_VALIDATORS
 
 POLL_S = 0.5
-BLOCK_DEADLINE_S = 4 * STOPPED_S
+BLOCK_DEADLINE_S = 180.0
 
 RAISE_HINT = f"vote with `veil policy set --least-version {BARRED_VALIDATORS.version}` when all machines have that release"
 AGAIN_HINT = "see `veil chain status`; if the validator is still lost, begin with a new file"
@@ -45,7 +45,7 @@ class ValidatorRecovery:
         status, seats = await chain_status(self._files.directory), await self._registry.seats()
         _check_names(names, returning, status, seats)
         lost = _keys_of({*names, *returning}, status, seats)  # a machine that returns shows with a new key that it runs
-        removal = SignedRemoval(self._genesis.digest, lost, await self._restart(lost) if status.age_s >= STOPPED_S else None)
+        removal = SignedRemoval(self._genesis.digest, lost, await self._restart(lost) if status.is_overdue else None)
         before = (await self._membership()).bars
         if not (removal.restart or before.number or await self._all_read_bars()):
             _check_silent(names, status)
@@ -180,7 +180,7 @@ def _check_silent(names: Collection[str], status: ChainStatus) -> None:
     """Without bars, a machine that runs would validate again at once."""
     for name in names:
         if name not in status.silent:
-            hint = f"if it was lost just now, wait {STOPPED_S:.0f} s. Else expel it, or {RAISE_HINT}"
+            hint = f"if it was lost just now, wait until `veil chain status` shows that. Else expel it, or {RAISE_HINT}"
             raise Refused(f"{name} has signed a recent block, or has no validator", hint=hint)
 
 

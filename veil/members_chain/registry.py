@@ -21,6 +21,8 @@ VIEW_GAS = 50_000_000
 _CONTRACT_FAILED = ("execution reverted", "out of gas", "invalid opcode", "invalid jump", "stack ")
 """Every member gets these errors alike. Any other error is this machine's own, and must not pass for an answer."""
 
+_CORDONED = 3
+
 _RECORDS = "(bytes32,address,uint64,bool,bytes32,bytes32,address)[]"
 
 
@@ -40,6 +42,7 @@ class ValidatorSeat(NamedTuple):
     organisation: bytes
     name: str
     key: bytes
+    is_witness: bool = False
 
 
 def selector(signature: str) -> bytes:
@@ -47,9 +50,10 @@ def selector(signature: str) -> bytes:
 
 
 class RegistryReader:
-    """Answers also before the registry is deployed."""
+    """Answers also before the registry is deployed. geth can also answer for a recent ``block``."""
 
-    def __init__(self, geth: GethClient, registry: str) -> None:
+    def __init__(self, geth: GethClient, registry: str, block: int | None = None) -> None:
+        self._block = "latest" if block is None else hex(block)
         self._geth = geth
         self._registry = registry
 
@@ -69,12 +73,25 @@ class RegistryReader:
         seats = []
         for organisation, record in (await self._records()).items():
             key = record.validator if any(record.validator) else b""
-            seats.append(ValidatorSeat(from_hex(organisation), name_in(record.name) or organisation, key))
+            seats.append(ValidatorSeat(from_hex(organisation), name_in(record.name) or organisation, key, record.is_witness))
         return seats
 
     async def organisation_of(self, account: bytes) -> bytes:
         answer = await self._view("organisationOf(address)", "address", argument=account.rjust(32, b"\0"))
         return from_hex(answer[0]) if answer else account
+
+    async def is_cordoned(self, peer: bytes) -> bool:
+        node = await self._view("getNode(bytes32)", "address", "uint8", argument=peer)
+        return node is not None and node[1] == _CORDONED
+
+    async def turns_end_s(self, first: int, last: int) -> int:
+        """Returns when the turns in the placement log end that were taken in these blocks; 0 without any."""
+        topic = to_hex(keccak(b"TurnTaken(uint64,uint8,address,uint64)"))
+        wanted = {"address": self._registry, "topics": [topic], "fromBlock": hex(first), "toBlock": hex(last)}
+        if not (taken := await self._geth.call("eth_getLogs", wanted)):
+            return 0
+        (turn_s,) = await self._view("TURN_S()", "uint64") or (0,)
+        return max(int(turn["data"], 16) for turn in taken) + int(turn_s)
 
     async def least_version(self) -> Release:
         (policy,) = await self._view("getClusterPolicy()", "bytes") or (b"",)
@@ -101,7 +118,7 @@ class RegistryReader:
         """Returns what a call would give, or None if the registry refuses it."""
         call = {"from": sender, "to": self._registry, "data": to_hex(data), "gas": hex(VIEW_GAS)}
         try:
-            return from_hex(await self._geth.call("eth_call", call, "latest"))
+            return from_hex(await self._geth.call("eth_call", call, self._block))
         except RpcRefused as error:
             if error.said.startswith(_CONTRACT_FAILED):
                 return None

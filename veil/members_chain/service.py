@@ -8,14 +8,16 @@ from collections.abc import AsyncIterator, Coroutine
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
 
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.transactions.sender import Sender
+import msgspec
+
 from veil.chain.transactions.signer import Signer
+from veil.durable import replace_file
 from veil.errors import ChainUnavailable, Conflict, StorageUnavailable, VeilError
 from veil.identity import Identity
 from veil.loops import RETRY_MAX_S, Backoff
 from veil.members_chain import peers
 from veil.members_chain.application import ChainApplication
+from veil.members_chain.drain import WITHDRAWING, answer_drain
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.last_signed import NOTHING, ListeningPeriod, move_up
 from veil.members_chain.mempool import TransactionCarrier
@@ -26,17 +28,24 @@ from veil.members_chain.programs.comet_setup import BlockPace
 from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.programs.install import PINNED, program
 from veil.members_chain.programs.user import ROOT_WARNING, lay_out, programs_user
-from veil.members_chain.registry import RegistryReader, selector
-from veil.members_chain.status import STOPPED_S
-from veil.types import Address, Clock, SystemClock
+from veil.members_chain.registry import RegistryReader
+from veil.members_chain.rules.blocks import FRESH_S
+from veil.members_chain.validator import OwnValidator
+from veil.members_chain.watch.blocks import BlockWatch
+from veil.members_chain.watch.disk import FREE_MIN_BYTES, RETURN_BYTES, WITHDRAW_BYTES, note_free_space
+from veil.members_chain.watch.empty_blocks import EmptyBlocks
+from veil.members_chain.watch.verdict import ChainVerdict, service_release
+from veil.types import Clock, SystemClock
 
 log = logging.getLogger(__name__)
 
 LOOK_S = 3.0
 LISTEN_S = 0.3
 
-FREE_MIN_BYTES = 64 << 20
-"""With less room on the disk the programs are stopped, while they can still close their databases."""
+VALIDATOR_S = 0.5
+
+WITHDRAW_DEADLINE_S = 20.0
+"""With the time that both programs get to stop, this has to fit the unit's TimeoutStopSec."""
 
 
 class _Restart(Exception):
@@ -55,8 +64,13 @@ class ChainService:
         self._pace = pace or BlockPace()
         self._clock = clock or SystemClock()
         self._geth = GethClient(self._files.geth_socket)
+        self._registry = RegistryReader(self._geth, self._genesis.registry)
         self._comet = CometClient(self._files.comet_socket)
         self._is_serving = self._may_sign = False
+        self._is_stopping = self._lacks_room = False
+        self._may_stop = asyncio.Event()
+        """Is clear while the machine signs, until its withdrawal has come to an end."""
+        self._may_stop.set()
         for name in PINNED:
             program(name)
         self._user = programs_user()
@@ -70,6 +84,7 @@ class ChainService:
                 raise Conflict(f"the chain of {self._files.directory} runs already", hint="see `veil chain status`") from error
             if self._user.uid == 0:
                 log.warning(ROOT_WARNING)
+            self._files.drain.unlink(missing_ok=True)
             backoff = Backoff()
             while True:
                 began_s = self._clock.monotonic_s()
@@ -77,6 +92,14 @@ class ChainService:
                 if self._clock.monotonic_s() - began_s > RETRY_MAX_S:
                     backoff.worked()
                 await asyncio.sleep(backoff.failed())
+
+    async def withdraw(self) -> None:
+        """Prepares a stop, while :meth:`run` goes on: returns once the others go on without this validator, or cannot."""
+        self._is_stopping = True
+        try:
+            await asyncio.wait_for(self._may_stop.wait(), WITHDRAW_DEADLINE_S)
+        except TimeoutError:
+            log.warning("the validator was not withdrawn in %.0f s, so the chain may wait for this machine", WITHDRAW_DEADLINE_S)
 
     async def _run_geth(self) -> None:
         self._check_room()
@@ -96,7 +119,11 @@ class ChainService:
             await self._listen()
         self._may_sign = True
         async with self._consensus(signs=True) as application:
-            await self._keep_announced(application)
+            self._may_stop.clear()
+            try:
+                await self._keep_validator(application)
+            finally:
+                self._may_stop.set()
 
     @asynccontextmanager
     async def _consensus(self, *, signs: bool) -> AsyncIterator[ChainApplication]:
@@ -105,13 +132,24 @@ class ChainService:
         async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             if not self._is_serving:  # only now has geth all blocks again that it had before a crash
+                self._doubt_old_block(application)
                 await self._geth.serve(self._address.rpc_host, self._address.rpc_port)
                 self._is_serving = True
             log.info("at block %d, %s", application.head.number, "ready to sign" if signs else "listening before it signs")
-            work = list(map(tasks.create_task, (self._watch(application), carrier.spread_new(), carrier.spread_waiting())))
+            empty = EmptyBlocks(self._geth, self._registry, from_hex(self._signer.address))
+            verdict, key = self._files.verdict(self._genesis), self._files.validator().peer_id
+            blocks = BlockWatch(verdict, key, application, self._comet, empty, self._clock)
+            loops = (self._watch(application), blocks.run(), _reconnect(blocks), carrier.spread_new(), carrier.spread_waiting())
+            work = list(map(tasks.create_task, loops))
             yield application
             for task in work:
                 task.cancel()
+
+    def _doubt_old_block(self, application: ChainApplication) -> None:
+        """A machine that starts with an old block counts the chain as stopped until it gets a new one."""
+        is_old = self._clock.now_s() - application.head.time_s >= FRESH_S
+        verdict = ChainVerdict(service_release(), application.head.number if is_old else None)
+        replace_file(self._files.verdict(self._genesis), msgspec.json.encode(verdict))
 
     def _comet_running(self, *, signs: bool) -> AbstractAsyncContextManager[asyncio.TaskGroup]:
         arguments = comet_setup.configure(self._files, self._genesis, self._pace, self._user, signs=signs)
@@ -142,6 +180,7 @@ class ChainService:
     async def _watch(self, application: ChainApplication) -> None:
         while True:
             self._check_room()
+            note_free_space(self._files, self._clock.now_s())
             with self._user.acting_on(self._files.consensus(self._genesis)) as home:
                 comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:
@@ -153,48 +192,45 @@ class ChainService:
 
     async def _is_current(self, application: ChainApplication) -> bool:
         """True if this machine is a member, and has the newest blocks."""
-        is_fresh = self._clock.now_s() - application.head.time_s < STOPPED_S
+        is_fresh = self._clock.now_s() - application.head.time_s < FRESH_S
         return is_fresh and self._peer in application.membership.peers and not await self._comet.is_catching_up()
 
-    async def _keep_announced(self, application: ChainApplication) -> None:
-        key, registry = self._files.validator().peer_id, RegistryReader(self._geth, self._genesis.registry)
-        call, looked_at = selector("setValidator(bytes32)") + key, b""
-        while True:
-            if application.is_retired(key):
-                self._files.validator_key.unlink()
-                raise _Restart("the organisations have removed this validator, which takes a new key")
-            if await self._is_barred(application, registry):
-                looked_at = b""  # it names its key only once that counts, and so shows that it runs
-            elif looked_at != application.head.state_root and await self._is_current(application):
-                looked_at, named = application.head.state_root, await registry.membership()
-                if named and key not in named.validators and await registry.result(call, self._signer.address) is not None:
-                    await self._send(call)
-                    looked_at = b""
-            await asyncio.sleep(self._pace.busy_s)
+    async def _keep_validator(self, application: ChainApplication) -> None:
+        key, logged = self._files.validator().peer_id, WITHDRAWING
+        validator = OwnValidator(self._files, application, self._signer, self._address.rpc_url, self._clock)
+        while not application.is_retired(key):
+            with suppress(ChainUnavailable):  # CometBFT does not answer while it applies a block
+                is_stopping = self._is_stopping
+                if is_stopping or self._lacks_room or await self._is_drained():
+                    withdrawal = await validator.withdraw(may_return=not is_stopping)
+                    answer_drain(self._files, withdrawal)
+                    if withdrawal not in (WITHDRAWING, logged):
+                        logged = withdrawal
+                        log.info("this machine %s", f"stays a validator: {logged.reason}" if logged.reason else "is no validator")
+                    if is_stopping and withdrawal != WITHDRAWING:
+                        self._may_stop.set()
+                elif self._peer in application.membership.peers:
+                    logged = WITHDRAWING
+                    await validator.announce()
+            await asyncio.sleep(VALIDATOR_S)
+        self._files.validator_key.unlink()
+        raise _Restart("the organisations have removed this validator, which takes a new key")
 
-    async def _is_barred(self, application: ChainApplication, registry: RegistryReader) -> bool:
-        barred = application.membership.bars.organisations
-        return bool(barred) and await registry.organisation_of(from_hex(self._signer.address)) in barred
-
-    async def _send(self, call: bytes) -> None:
-        if not (await self._geth.account(from_hex(self._signer.address))).gwei:
-            return  # the next block brings its allowance
-        registry = Address(self._genesis.registry)
-        endpoints = Endpoints([self._address.rpc_url], registry)
-        sender = Sender(endpoints, self._signer)
-        try:
-            await sender.send(registry, call)
-            log.info("the registry names this machine as a validator")
-        except VeilError as error:
-            log.warning("this machine could not become a validator, and will try again: %s", error.message)
-            await asyncio.sleep(RETRY_MAX_S)
-        finally:
-            await sender.close()
-            await endpoints.close()
+    async def _is_drained(self) -> bool:
+        if self._files.drain.exists() and not await self._registry.is_cordoned(self._peer):
+            self._files.drain.unlink()
+        return self._files.drain.exists()
 
     def _check_room(self) -> None:
-        if shutil.disk_usage(self._files.root).free < FREE_MIN_BYTES:
+        free_bytes = shutil.disk_usage(self._files.root).free
+        self._lacks_room = free_bytes < (RETURN_BYTES if self._lacks_room else WITHDRAW_BYTES)
+        if free_bytes < FREE_MIN_BYTES:
             raise StorageUnavailable(f"the disk of {self._files.root} has less than {FREE_MIN_BYTES >> 20} MiB free")
+
+
+async def _reconnect(blocks: BlockWatch) -> None:
+    await blocks.until_a_connection_blocks()
+    raise _Restart("a validator is back, and its old connection is dead")
 
 
 async def _ended_by(work: Coroutine[None, None, None], *expected: type[Exception]) -> BaseException:

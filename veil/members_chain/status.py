@@ -1,20 +1,27 @@
 """Reads the state of the members' chain from this machine's geth and CometBFT."""
 
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil import __version__
+from veil.errors import ChainUnavailable
 from veil.identity import Identity
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.history import MembershipHistory
-from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.mempool import block_request
+from veil.members_chain.programs.comet import CometClient, VotingState
 from veil.members_chain.programs.comet_setup import comet_id
 from veil.members_chain.programs.geth import GethClient
 from veil.members_chain.registry import RegistryReader
-from veil.members_chain.rules.membership import quorum
+from veil.members_chain.rules.blocks import FRESH_S, IDLE_S
+from veil.members_chain.rules.membership import TAKES_BLOCKS, quorum
+from veil.members_chain.watch.disk import DISK_HINT, disk_forecast
+from veil.members_chain.watch.verdict import read_verdict
 
-STOPPED_S = 45.0
-"""A chain without a block for so long has stopped."""
+OLD_SERVICE = "the service veil-chain or its programs are of another release"
+UPDATE_HINT = "run `veil chain install`, and `systemctl restart veil-chain`"
 
 RECENT_BLOCKS = 3
 """A validator signs if one of so many blocks has its vote: a block need not wait for the slowest."""
@@ -42,6 +49,12 @@ class ChainStatus:
     """The members that a majority has removed as validators."""
     signed_twice: tuple[str, ...] = ()
     """The members whose validator has signed two blocks at one height."""
+    withdrawn: tuple[str, ...] = ()
+    """The members that name no validator: their machine is drained, shut down or new."""
+    is_overdue: bool = False
+    """True if a block is wanted, and does not come."""
+    warnings: tuple[tuple[str, str], ...] = ()
+    """What this machine's operator has to mend, each with the next step."""
 
     @property
     def silent(self) -> list[str]:
@@ -53,7 +66,7 @@ class ChainStatus:
     @property
     def is_stopped(self) -> bool:
         """True if this machine gets no blocks. Without peers it cannot know whether the others make any."""
-        return self.age_s >= STOPPED_S and not (self.catching_up and self.peers)
+        return self.is_overdue and not (self.catching_up and self.peers)
 
     @property
     def needed(self) -> int:
@@ -73,12 +86,22 @@ async def chain_status(directory: Path) -> ChainStatus:
     voting, head = await comet.voting(), await geth.block()
     age_s = max(0.0, time.time() - head.time_s)
     own = Identity.load(files.validator_key).peer_id if files.validator_key.exists() else b""
-    connected = {comet_id(own), *(peer.validator for peer in await comet.peers())}
-    signers = set(map(comet_id, voting.votes)) & connected  # a vote for an undecided block outlives its machine
-    for height in range(1, voting.at.height)[-RECENT_BLOCKS:] if age_s < STOPPED_S else ():
-        signers |= await comet.signers(height)
-    registry = RegistryReader(geth, genesis.registry)
-    names, seats = await registry.names(), await registry.seats()
+    verdict = read_verdict(files.verdict(genesis))
+    is_overdue = verdict.stopped_at == head.number or age_s >= IDLE_S + FRESH_S if verdict else age_s >= FRESH_S
+    peers = [peer for peer in await comet.peers() if not (verdict and peer.id in verdict.cut_off)]
+    connected = {comet_id(own), *(peer.validator for peer in peers)}
+    voters = willing_voters(voting) if is_overdue else voting.votes
+    signers = set(map(comet_id, voters)) & connected  # a vote for an undecided block outlives its machine
+    for height in () if is_overdue else range(1, voting.at.height)[-RECENT_BLOCKS:]:
+        signers = (signers & connected) | await comet.signers(height)
+    seats = await RegistryReader(geth, genesis.registry).seats()
+    names = {seat.key: seat.name for seat in reversed(seats)}
+    if not names.keys() >= {*voting.validators}:
+        with suppress(ChainUnavailable):  # a withdrawn key still signs for a moment
+            names = await RegistryReader(geth, genesis.registry, max(0, head.number - TAKES_BLOCKS)).names() | names
+    warnings = [] if verdict and verdict.release == __version__ else [(OLD_SERVICE, UPDATE_HINT)]
+    if filling := disk_forecast(files).warning:
+        warnings.append((filling, DISK_HINT))
     validators = [
         ValidatorStatus(key, names.get(key, key.hex()[:12]), comet_id(key) in signers, key == own, comet_id(key) in connected)
         for key in voting.validators
@@ -88,16 +111,37 @@ async def chain_status(directory: Path) -> ChainStatus:
         height=head.number,
         age_s=age_s,
         catching_up=await comet.is_catching_up(),
-        peers=len(voting.peers_at),
+        peers=len(peers),
         validators=tuple(sorted(validators, key=lambda validator: validator.name)),
         barred=tuple(seat.name for seat in seats if seat.organisation in bars.organisations),
         signed_twice=tuple(seat.name for seat in seats if files.signed_twice(seat.organisation).exists()),
+        withdrawn=tuple(seat.name for seat in seats if not seat.key and seat.organisation not in bars.organisations),
+        is_overdue=is_overdue,
+        warnings=tuple(warnings),
     )
 
 
+def willing_voters(voting: VotingState) -> set[bytes]:
+    """Returns the validators that do not hold up an overdue block, by voting against each proposal or by staying behind."""
+    if voting.at.round >= len(voting.validators) and 0 < len(voting.in_favour) < quorum(len(voting.validators)):
+        return set(voting.in_favour)
+    middle = sorted(voting.votes.values())[(len(voting.votes) - 1) // 2] if voting.votes else voting.at
+    return {key for key, step in voting.votes.items() if step >= middle}
+
+
+async def ask_for_block(directory: Path) -> None:
+    """Has an idle members' chain make a block now. It costs no gas, and does nothing if the directory runs no chain."""
+    files = ChainFiles(directory)
+    with suppress(ChainUnavailable):
+        head = await GethClient(files.geth_socket).block()
+        await CometClient(files.comet_socket).broadcast(block_request(head.number))
+
+
 def advice_on(status: ChainStatus) -> list[str]:
-    """Returns what the organisations have to decide about validators."""
-    advice = []
+    """Returns what this machine's operator has to mend, and what the organisations have to know about validators."""
+    advice = [f"you: {problem}: {step}" for problem, step in status.warnings]
+    for name in status.withdrawn:
+        advice.append(f"{name} has no validator at present: it gets one when its machine has started, or is uncordoned")
     for name in status.signed_twice:
         advice.append(f"{name} has signed two blocks at one height: ask it why, or vote with `veil organisation expel {name}`")
     for name in status.barred:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from veil.errors import Conflict, Forbidden, NotFound
+from veil.members_chain.drain import WITHDRAWN, Withdrawal
 from veil.node.guests import Guests
 from veil.rollout.names import instance_name
 from veil.store.journal import Binding
@@ -49,10 +50,12 @@ class Draining:
     """Decides whose turn it is to leave this node, as the API's Drainer. ``name`` and ``status`` give what the registry says of
     this node, ``belongs`` whether no other node is to have the replicas of a workload that are here, ``astray`` whether another
     one has the data of a replica, and ``given_up`` those that were ended because this node ran out of something.
+    ``withdraw`` takes this machine's validator out of the members' chain.
 
     :meth:`sync` is level-triggered.
     """
 
+    # Many arguments: each callable reads another part of the node.
     def __init__(
         self,
         placed: HeldReplicas,
@@ -64,7 +67,9 @@ class Draining:
         belongs: Callable[[ObjectId], bool] = lambda workload: False,
         astray: Callable[[ReplicaKey], bool] = lambda replica: False,
         given_up: Callable[[], frozenset[ReplicaKey]] = frozenset,
+        withdraw: Callable[[], Withdrawal] = lambda: WITHDRAWN,
     ) -> None:
+        self._withdraw = withdraw
         self._placed = placed
         self._belongs = belongs
         self._astray = astray
@@ -110,12 +115,14 @@ class Draining:
         self._take_turns()
         leaving = {one.key for one in self._left()}
         staying = sorted(_name(one) for one in self._placed.bindings() if one.key not in leaving and not self._has_ended(one))
+        validator = self._withdraw() if self._status() == "Cordoned" else WITHDRAWN
         return {
             "kind": "Drain",
             "apiVersion": "veil.dev/v1alpha1",
             "left": self.leaving(),
             "staying": staying,
             "forced": book.is_drained,
+            **({} if validator == WITHDRAWN else {"validator": {"state": validator.state, "reason": validator.reason}}),
         }
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:

@@ -74,6 +74,7 @@ TWIN_EPOCHS = ReleaseFeature((0, 8, 0))  # key epochs that three dealers made in
 UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another network
 
 BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain bars an organisation from validating
+RARE_BLOCKS = ReleaseFeature((0, 9, 0))  # an idle members' chain rests for minutes
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label

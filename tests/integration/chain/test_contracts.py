@@ -30,6 +30,7 @@ WORKS_WHILE_PAUSED = {
     "found",
     "setCouncil",
     "setValidator",
+    "withdrawValidator",
 }
 
 

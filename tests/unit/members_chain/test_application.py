@@ -15,7 +15,7 @@ from veil.members_chain import application
 from veil.members_chain.application import ChainApplication
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.founding import prepare
-from veil.members_chain.mempool import HELD_BLOCKS, TransactionCarrier
+from veil.members_chain.mempool import HELD_BLOCKS, TransactionCarrier, block_request
 from veil.members_chain.programs.comet_setup import comet_id
 from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.recovery import ValidatorRecovery
@@ -225,6 +225,12 @@ async def test_the_mempool_drops_what_is_mined_and_what_never_is(app: ChainAppli
     for left in reversed(range(HELD_BLOCKS)):
         await app.finalise(app.head.number + 1, await proposed(app, transactions=(mined,)))
         assert [await app.holds(raw, again=True) for raw in (mined, stuck)] == [False, left > 0]
+
+
+async def test_a_request_wakes_the_validators_only_until_its_block_comes(app: ChainApplication) -> None:
+    await decide(app)
+    assert [await app.holds(block_request(head), again=True) for head in range(4)] == [False, True, True, False]
+    assert await app.propose([block_request(1)]) == await app.propose([])
 
 
 async def test_each_decision_about_bars_is_signed_and_counts_once(app: ChainApplication, registry: AsyncMock) -> None:

@@ -3,15 +3,15 @@
 from veil.chain.later_blocks import STILL_S
 from veil.members_chain.rules import allowance
 from veil.members_chain.rules.allowance import FULL_GWEI, METER, MINUTE_GWEI, WELCOME_GWEI, AccountState, grants
-from veil.members_chain.rules.blocks import AHEAD_MAX_S, GAS_LIMIT, IDLE_S, TIP_WEI
-from veil.members_chain.status import STOPPED_S
+from veil.members_chain.rules.blocks import AHEAD_MAX_S, FRESH_S, GAS_LIMIT, TIP_WEI
+from veil.members_chain.watch.empty_blocks import SHORT_PAUSE_S
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 
 MISSED_ROUND_S = 6
 
 
-def test_an_idle_chain_does_not_look_stopped() -> None:
-    assert min(STILL_S, STOPPED_S, SILENCE_MAX_S - AHEAD_MAX_S) > IDLE_S + MISSED_ROUND_S
+def test_an_idle_chain_does_not_look_stopped_to_release_0_8_0() -> None:
+    assert min(STILL_S, FRESH_S, SILENCE_MAX_S - AHEAD_MAX_S) > SHORT_PAUSE_S + MISSED_ROUND_S
     assert AHEAD_MAX_S < CLOCK_OFF_MAX_S
 
 

@@ -94,6 +94,9 @@ def test_a_module_with_another_checksum_is_not_built(tmp_path: Path, monkeypatch
     with pytest.raises(DigestMismatch, match="cometbft"):
         install.install_programs()
     assert install.missing_programs() == ["cometbft"]
+    built = install.program("geth")
+    monkeypatch.setitem(install.PINNED, "geth", install.PINNED["geth"]._replace(version="v9.0.0"))
+    assert (install.program("geth"), install.missing_programs()) == (built, ["geth", "cometbft"]), "an update keeps it running"
 
 
 def test_the_tests_run_the_programs_that_operators_install() -> None:

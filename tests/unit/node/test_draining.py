@@ -1,12 +1,16 @@
 """A drain: one replica after the other, for as long as somebody asks, of a node that is cordoned."""
 
+import os
 from pathlib import Path
 
 import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.unit.node.placed import FakePlaced, binding, guests_in
+from veil.durable import replace_file
 from veil.errors import Conflict, Forbidden, NotFound
+from veil.members_chain.drain import ANSWER_DEADLINE_S, WITHDRAWN, answer_drain, ask_to_withdraw
+from veil.members_chain.files import ChainFiles
 from veil.node.draining import ASKED_S, TURN_S, Draining
 from veil.types import Obj, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
@@ -29,6 +33,7 @@ class Drained:
             guests=guests_in(directory, self.clock),
             belongs=lambda workload: self.belongs,
             given_up=lambda: self.given_up,
+            withdraw=lambda: ask_to_withdraw(directory, self.clock.now_s()),
         )
 
     @property
@@ -166,3 +171,14 @@ def test_outside_its_hours_a_node_is_drained_without_being_asked(drained: Draine
     drained.status = "Leaving"
     drained.draining.sync(off_duty=True)
     assert drained.moving == []
+
+
+async def test_a_drain_reports_the_validator_until_the_service_has_withdrawn_it(drained: Drained, tmp_path: Path) -> None:
+    assert "validator" not in drained.ask()
+    files = ChainFiles(tmp_path)
+    replace_file(files.genesis, b"")
+    assert drained.ask()["validator"]["state"] == "Withdrawing"
+    os.utime(files.drain, (0, drained.clock.now_s() - ANSWER_DEADLINE_S - 1))
+    assert drained.ask()["validator"]["state"] == "Stays"
+    answer_drain(files, WITHDRAWN)
+    assert "validator" not in drained.ask()

@@ -46,6 +46,8 @@ def install() -> None:
 def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> None:
     """Keep a copy of the chain, and validate if this machine holds a seat or is a witness.
 
+    On SIGTERM or Ctrl-C it first withdraws its validator, so that the others go on. That takes 20 s at most.
+
     The chain gives each member's account 1.5 million gas a minute, up to 5,000 million, and burns all fees. A new account
     starts with 1,000 million (the first 100 accounts, then two more a day). An object takes about 62,000. The ether has no
     other value, so stakes have none.
@@ -64,9 +66,17 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
     logging.basicConfig(level=logging.INFO, handlers=[handler])
 
     async def until_stopped() -> None:
-        task = asyncio.create_task(service.run())
+        task, is_asked = asyncio.create_task(service.run()), asyncio.Event()
+
+        async def stop() -> None:
+            await is_asked.wait()
+            await service.withdraw()
+            task.cancel()
+
+        stopping = asyncio.create_task(stop())
+        task.add_done_callback(lambda _: stopping.cancel())
         for number in (signal.SIGTERM, signal.SIGINT):
-            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
+            asyncio.get_running_loop().add_signal_handler(number, is_asked.set)
         with suppress(asyncio.CancelledError):
             await task
 
@@ -97,6 +107,7 @@ def _document(found: "ChainStatus") -> dict[str, Any]:
             for one in found.validators
         ],
         "removed": list(found.barred),
+        "withdrawn": list(found.withdrawn),
         "signedTwice": list(found.signed_twice),
     }
 

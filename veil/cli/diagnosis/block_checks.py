@@ -22,6 +22,8 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
         return
     if not chain:
         return
+    for warning in chain.get("warnings", ()):
+        yield CheckResult("veil-chain", Level.WARN, warning["message"], warning["hint"])
     names = ", ".join(validator["name"] for validator in chain["validators"] if not validator["signs"])
     silence = f"; this machine gets no signature of {names}" if names else ""
     if chain["stopped"]:

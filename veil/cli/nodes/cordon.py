@@ -56,7 +56,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
 
     A replica stops here once another node is ready to start it. One that fits nowhere else keeps running, and the command
     waits for it. Finished replicas, those with data here and those of DaemonSets stay. If you interrupt the command, the node
-    stays cordoned. Run it with NODE's own kubeconfig or --dir.
+    stays cordoned. Run it with NODE's own kubeconfig or --dir. The drain also withdraws NODE's validator of the members' chain.
 
     With --force all guests end after the notice that `veil lend` shows, and their claims keep their data. That deadline holds
     until you uncordon the node.
@@ -73,6 +73,14 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
                 hint = f"{guests}; drain again to continue, or `veil node uncordon` to let it work again"
                 raise waits_in_vain(node, left, limit_s, hint)
             time.sleep(POLL_S)
+        while (validator := answer.get("validator")) and validator["state"] == "Withdrawing":  # the node bounds this
+            time.sleep(POLL_S)
+            answer = ask(client, node, force=force)
+    if validator:
+        print_warning(
+            f"{node} stays a validator, so the members' chain may stop while it is off: {validator['reason']}. "
+            "See `veil chain status`"
+        )
     if staying := answer.get("staying"):
         print_warning(f"these replicas have their data on {node} or belong to a DaemonSet, and stay: {', '.join(staying)}")
     click.echo(f"node/{node} drained")

@@ -30,6 +30,7 @@ from veil.config import load_settings
 from veil.dev.steps import Steps
 from veil.fhe.evaluation.probe import reachable_classes
 from veil.identity import Identity, peer_id_text
+from veil.members_chain.status import ask_for_block
 from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Epoch, PeerId
@@ -97,7 +98,7 @@ async def _site(
     async with registry_read(directory, None) as (chain, projection):
         if needs_blocks:
             await chain.sender.require_blocks()
-        blocks = _blocks(chain, _level(projection, directory), progress)
+        blocks = _blocks(chain, _level(projection, directory), progress, directory)
         site = DealerSite(
             identity=Identity.load(directory / "peer.key"),
             cluster=chain.cluster,
@@ -118,10 +119,10 @@ def _level(projection: Projection, directory: Path) -> Finality:
     return Finality(read_policy(projection.policy()).finality or load_settings(directory).finality)
 
 
-def _blocks(chain: RegistryChain, level: Finality, progress: Steps) -> LaterBlocks:
+def _blocks(chain: RegistryChain, level: Finality, progress: Steps, directory: Path) -> LaterBlocks:
     account = sender_of(chain)
     send_empty = None if account is None else partial(chain.sender.send, account, b"")
-    return LaterBlocks(chain.endpoints, level, send_empty=send_empty, note=progress.note)
+    return LaterBlocks(chain.endpoints, level, send_empty=send_empty, note=progress.note, wake=partial(ask_for_block, directory))
 
 
 def _introduce(site: DealerSite, dealers: Mapping[PeerId, NodeRow], runs: int) -> None:

@@ -17,6 +17,8 @@ PROPOSE, PREVOTE, PRECOMMIT = 1, 2, 3
 """CometBFT numbers the steps in which a validator signs like this."""
 
 _FOR_THE_BLOCK = 2
+_WAITS_FOR_TRANSACTIONS = 2
+_NO_BLOCK = ") 000000000000 "
 
 
 class VotingStep(NamedTuple):
@@ -31,6 +33,8 @@ class CometPeer(NamedTuple):
     id: str
     address: str
     validator: str
+    quiet_s: float = 0.0
+    """How long nothing has come over its connection."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +45,10 @@ class VotingState:
     validators: tuple[bytes, ...]
     votes: dict[bytes, VotingStep]
     peers_at: dict[str, VotingStep]
+    has_begun: bool = False
+    """True once this machine or a validator works on the block."""
+    in_favour: frozenset[bytes] = frozenset()
+    """The validators that have voted for some block at this height."""
 
 
 class CometClient:
@@ -72,8 +80,11 @@ class CometClient:
         return bool((await self.call("status"))["sync_info"]["catching_up"])
 
     async def peers(self) -> list[CometPeer]:
-        found = [peer["node_info"] for peer in (await self.call("net_info"))["peers"]]
-        return [CometPeer(one["id"], one["listen_addr"], one["moniker"]) for one in found]
+        peers = []
+        for peer in (await self.call("net_info"))["peers"]:
+            claims, quiet_ns = peer["node_info"], int(peer["connection_status"]["RecvMonitor"]["Idle"])
+            peers.append(CometPeer(claims["id"], claims["listen_addr"], claims["moniker"], quiet_ns / 1e9))
+        return peers
 
     async def signers(self, height: int) -> set[str]:
         """Returns the ids of the validators that voted for a block. Votes against it are stored with it too."""
@@ -102,7 +113,14 @@ class CometClient:
             for one in found["peers"]
             if one["peer_state"]
         }
-        return VotingState(_step(own), validators, votes, peers)
+        in_favour = frozenset(
+            key
+            for each in own["votes"]
+            for key, vote in zip(validators, each["prevotes"], strict=True)
+            if vote != "nil-Vote" and _NO_BLOCK not in vote
+        )
+        has_begun = bool(votes) or own["step"] > _WAITS_FOR_TRANSACTIONS
+        return VotingState(_step(own), validators, votes, peers, has_begun, in_favour)
 
 
 def _step(state: dict[str, Any]) -> VotingStep:

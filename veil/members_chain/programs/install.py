@@ -46,8 +46,12 @@ def _find(name: str) -> str | None:
 
 
 def program(name: str) -> str:
-    """Returns the path of geth or cometbft. Raises ConfigInvalid."""
-    if (found := _find(name)) is None:
+    """Returns the path of geth or cometbft. Raises ConfigInvalid.
+
+    After an update of Veil, the version that was installed last runs until the pinned one is built: a reboot may come first.
+    """
+    installed = map(str, _installed(name).parents[1].glob(f"{name}-v*/{name}"))
+    if (found := _find(name) or max(installed, key=os.path.getmtime, default=None)) is None:
         raise ConfigInvalid(f"{name} {PINNED[name].version} is not installed", hint="run `veil chain install`")
     return found
 

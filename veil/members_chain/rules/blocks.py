@@ -25,8 +25,11 @@ BURNT = bytes(20)
 AHEAD_MAX_S = 30
 """How far a block may be ahead of a validator's clock. Nodes complain from 120 s on."""
 
-IDLE_S = 20
-"""The pause between empty blocks. With one proposer away it stays below the 30 s after which a ceremony sends transactions."""
+IDLE_S = 600
+"""The longest pause between blocks. Every member stores each block, and every new member executes it."""
+
+FRESH_S = 45.0
+"""A younger block shows the present. Release 0.8.0 calls a chain without one stopped."""
 
 PROPOSAL_MAX_BYTES = 10 << 20
 """A block full of the cheapest bytes has 7.5 MB."""

@@ -7,7 +7,10 @@ each with an error of its own; this says it in one place, before something fails
 import shutil
 from pathlib import Path
 
+from veil import metrics
 from veil.errors import StorageUnavailable
+from veil.members_chain.files import ChainFiles
+from veil.members_chain.watch.disk import DAY_S, disk_forecast
 from veil.store.journal import Journal
 
 CHECK_S = 30.0
@@ -32,6 +35,8 @@ class DiskCheck:
         try:
             self._journal.counters.next(COUNTER)
             free_bytes = shutil.disk_usage(self._directory).free
+            if (chain := ChainFiles(self._directory)).genesis.exists():
+                metrics.CHAIN_DISK_LEFT.set(disk_forecast(chain).days_left * DAY_S)
         except (StorageUnavailable, OSError) as error:
             self.problem = str(error)
             return

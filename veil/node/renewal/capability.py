@@ -10,6 +10,7 @@ from veil.chain.later_blocks import LaterBlocks
 from veil.chain.ports import Finality
 from veil.fhe.circuits.spec import Parameters
 from veil.fhe.evaluation.probe import Reachable, reachable_classes
+from veil.members_chain.status import ask_for_block
 from veil.mesh.ports import Handler
 from veil.node.conditions.health import Condition
 from veil.node.epochs.budget import limit_by
@@ -58,7 +59,10 @@ class _ThisMachine:
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
         chain, level = self.node.base.chain, Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)
-        blocks = LaterBlocks(chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note)
+        wake = partial(ask_for_block, self.node.base.settings.directory)
+        blocks = LaterBlocks(
+            chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note, wake=wake
+        )
         return await deal_in_child(order, blocks, note)
 
 

@@ -27,7 +27,7 @@ from veil.config import load_settings, write_settings
 from veil.errors import ChainUnavailable, HeadMismatch
 from veil.founding import report
 from veil.identity import Identity
-from veil.members_chain.status import STOPPED_S, ChainStatus, ValidatorStatus
+from veil.members_chain.status import ChainStatus, ValidatorStatus
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.node.conditions.health import Condition, NodeHealth
 from veil.store.journal import Journal
@@ -418,12 +418,13 @@ async def test_doctor_prints_a_table_with_what_to_do(veil: Veil, served: FakeNod
     assert {check["check"]: check["state"] for check in said["checks"]}["RuntimeReady"] == "fail"
 
 
-@pytest.mark.parametrize(("age_s", "code", "state"), [(1.0, 0, "ok"), (STOPPED_S, 2, "fail")])
+@pytest.mark.parametrize(("is_overdue", "code", "state"), [(False, 0, "ok"), (True, 2, "fail")])
 async def test_doctor_fails_while_the_members_chain_stands(
-    veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, age_s: float, code: int, state: str
+    veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_overdue: bool, code: int, state: str
 ) -> None:
     validators = tuple(ValidatorStatus(b"", name, name != "lab", False, name != "lab") for name in ("clinic", "lab", "uni"))
-    monkeypatch.setattr(report, "chain_status", AsyncMock(return_value=ChainStatus(7, age_s, False, 1, validators)))
+    status = ChainStatus(7, 500, False, 1, validators, is_overdue=is_overdue, warnings=(("the disk fills", "free it"),))
+    monkeypatch.setattr(report, "chain_status", AsyncMock(return_value=status))
     overview = report.empty_report("ours", 3)
     await report.add_chain(tmp_path, overview)
     served.give(overview=Mock(report=AsyncMock(return_value=overview)))
@@ -434,6 +435,8 @@ async def test_doctor_fails_while_the_members_chain_stands(
     (check,) = [check for check in json.loads(ran.out)["checks"] if check["check"] == "blocks"]
     assert (ran.code, check["state"]) == (code, state)
     assert check["message"].endswith("no signature of lab")
+    assert "the disk fills" in ran.out
+    assert "you: the disk fills: free it" in overview["next"]
 
 
 async def test_doctor_of_a_node_that_does_not_answer_still_looks_at_its_directory(

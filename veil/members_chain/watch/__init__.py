@@ -1,0 +1,1 @@
+"""Watches from within the service whether the chain can make a block, and how long the disk lasts."""
