@@ -22,6 +22,9 @@ test-members-chain: setup $(GETH) $(COMETBFT) ## the members' chain: faults of f
 test-channel: setup ## a cluster with a state channel on a chain of slow blocks (two minutes)
 	@VEIL_TEST_CHANNEL=yes $(PYTEST) tests/e2e/test_channel.py
 
+test-weekend: setup ## a standby channel in virtual time: three days with 2,000 changes, and 40 histories of short standstills (five minutes)
+	@VEIL_TEST_STANDSTILLS=40 $(PYTEST) tests/unit/channel/standby/test_weekend.py
+
 test-renewal: setup ## a cluster renews its keys three times by itself, with a dealer killed, while it places workloads (a quarter of an hour)
 	@VEIL_TEST_RENEWAL=yes $(PYTEST) -s tests/e2e/placement/test_key_renewal.py
 

@@ -102,6 +102,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "channel-heads/1": (Content.PUBLISHED,),
     "channel-ledger/1": (Content.PUBLISHED,),
     "channel-receipt/1": (Content.PUBLISHED,),
+    "channel-stands/1": (Content.PUBLISHED,),
     # placement, whose roles judge each message by what is signed (:mod:`veil.placement.core`)
     "holders/1": TAKEN,
     "holdings/1": (Content.PLACES,),

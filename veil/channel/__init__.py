@@ -1,6 +1,7 @@
 """The state channel: objects that count as soon as a majority of their namespace's home nodes has signed for them.
 
-For clusters that stay on Ethereum itself. Nothing here runs unless the cluster's policy names a channel.
+It is always on for clusters that stay on Ethereum itself; :mod:`veil.channel.standby` says what differs in a founded cluster.
+Nothing here runs unless the cluster's policy names a channel.
 
 docs/concepts/choose-a-chain.md says what a channel trusts. Placements have their own shortcut
 (:mod:`veil.placement.log.bindings`). One write:

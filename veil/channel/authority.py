@@ -16,6 +16,7 @@ from veil.store.tables import NAMESPACES, NODES, OBJECTS, POLICY, RIGHTS, ROLES
 from veil.store.writer import namespace_from, node_from, object_from
 from veil.types import Address, NamespaceId, PeerId, namespace_object_id
 from veil.wire import compatibility
+from veil.wire.channel import RECEIPTS_MAX
 from veil.wire.objects import KINDS
 from veil.wire.policy import least_version_in
 
@@ -31,6 +32,16 @@ class Seat:
 def majority(seats: Collection[Seat]) -> int:
     """How many of them have to sign."""
     return len(seats) // 2 + 1
+
+
+def organisation_seats(projection: Projection) -> tuple[Seat, ...]:
+    """Returns the nodes that sign for every namespace of a standby channel: those with the oldest organisations' seats."""
+    seats = []
+    for organisation in projection.organisations():
+        node = projection.members().get(organisation.seat)
+        if node is not None and node.confirmed_operator is not None:
+            seats.append(Seat(node.peer, node.confirmed_operator))
+    return tuple(seats[:RECEIPTS_MAX])
 
 
 class Authority:

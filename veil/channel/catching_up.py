@@ -9,6 +9,7 @@ import logging
 import random
 from collections.abc import Awaitable, Callable
 
+from veil.channel.authority import majority
 from veil.channel.checking import Checking
 from veil.channel.journal import ChannelJournal
 from veil.channel.ledger import Ledger, assembled, key_bytes
@@ -42,6 +43,11 @@ READS = 3
 FIRST_ASKED_MAX = 16
 """Members that a node with a new journal asks."""
 
+RETURN_MAX_S = 30.0
+"""How long a node tries to learn what a standby channel has certified. Then it works with what the chain says."""
+
+RETURN_AGAIN_S = 0.5
+
 Confirm = Callable[[Attested], Awaitable[bytes]]
 """This node's own receipt for the newest update of a ledger; empty for none."""
 
@@ -57,6 +63,8 @@ class CatchingUp:
         self._checking = checking
         self._reading: dict[NamespaceId, asyncio.Lock] = {}
         self.confirm: Confirm = _no_receipt
+        self.has_ledgers = asyncio.Event()
+        """Is set by :meth:`after_absence`, and cleared when this node may have missed updates."""
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
 
@@ -69,6 +77,27 @@ class CatchingUp:
             await self._begin(random.sample(others, min(len(others), FIRST_ASKED_MAX)))
         elif others:
             await self._compare(random.choice(others))  # noqa: S311 - whoever it is
+
+    async def after_absence(self) -> None:
+        """Compares with so many organisations that one of them has each write which a standby channel has acknowledged."""
+        seats = self._members.organisations()
+        unheard = {seat.peer for seat in seats} - ({self._members.own} if not self._journal.is_new or len(seats) == 1 else set())
+
+        async def hear(peer: PeerId) -> None:
+            while not await self._compare(peer, whole=True):  # noqa: ASYNC110 - the mesh may still be connecting
+                await asyncio.sleep(RETURN_AGAIN_S)
+
+        asked = [asyncio.create_task(hear(peer)) for peer in unheard - {self._members.own}]
+        try:
+            async with asyncio.timeout(RETURN_MAX_S):
+                while len(unheard) - sum(task.done() for task in asked) >= majority(seats):
+                    await asyncio.wait([task for task in asked if not task.done()], return_when=asyncio.FIRST_COMPLETED)
+        except TimeoutError:
+            log.warning("too few organisations say what was written during a standstill: this node goes by the chain")
+        finally:
+            for task in asked:
+                task.cancel()
+        self.has_ledgers.set()
 
     async def _begin(self, others: list[PeerId]) -> None:
         """What this node may have signed before its journal was lost is at most the number after the newest that others know.
@@ -83,8 +112,8 @@ class CatchingUp:
             shared = [ledger for ledger in ends if len(self._members.seats(ledger.namespace)) > 1]
             self._journal.pass_over([(ledger.namespace, ledger.number + 1) for ledger in shared])
 
-    async def _compare(self, peer: PeerId) -> bool:
-        """Read what is ahead at ``peer``. Whether it answered."""
+    async def _compare(self, peer: PeerId, *, whole: bool = False) -> bool:
+        """Reads what is ahead at ``peer``. True if it answered, and with ``whole`` only if all of that was read."""
         own = HeadsAnswer(heads=self._ledgers.ends())
         try:
             reply = await self._mesh.request(peer, HEADS, encode(HeadsQuestion(known=digest(own))), deadline_s=ASK_DEADLINE_S)
@@ -95,7 +124,7 @@ class CatchingUp:
         for head in heads:
             if self.is_ahead(head):
                 await self.read(peer, head.namespace)
-        return True
+        return not whole or not any(map(self.is_ahead, heads))
 
     def is_ahead(self, head: LedgerHead) -> bool:
         """Whether a ledger goes on after what this node has of it."""

@@ -7,12 +7,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil.chain.ports import ObjectChain
+from veil.chain.standstill import Standstill
 from veil.chain.transactions.signer import Signer
 from veil.channel.anchoring import Anchoring
 from veil.channel.catching_up import CatchingUp
 from veil.channel.checking import Checking
 from veil.channel.collecting import Collecting
 from veil.channel.contract import AnchorContract
+from veil.channel.drafting import is_recorded
 from veil.channel.forks import Forks
 from veil.channel.home import Home
 from veil.channel.journal import ChannelJournal
@@ -20,16 +22,19 @@ from veil.channel.ledger import Key
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
 from veil.channel.proposing import Proposing
+from veil.channel.quorum import Quorum
 from veil.channel.settling import Settling
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import Spreading
+from veil.channel.standby import Standby
 from veil.channel.state import ChannelState
 from veil.channel.writing import Writing
-from veil.errors import Conflict, VeilError
+from veil.errors import ChainStands, Conflict, VeilError
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Address, Clock, NamespaceId, namespace_of
+from veil.wire.channel import EVERY_BLOCK, Row
 
 log = logging.getLogger(__name__)
 
@@ -37,7 +42,7 @@ FINISH_AFTER_S = 5.0
 """How long the writer of an update has before home nodes help it through."""
 
 SETTLED_AT_ONCE = 16
-"""Objects that are written to the chain at a time once the cluster has given its channel up."""
+"""Objects that are written to the chain at a time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,6 +54,7 @@ class ChannelChain:
     address: Address
     contract: AnchorContract
     signer: Signer
+    standstill: Callable[[], Standstill | None] = lambda: None
 
 
 class Channel:
@@ -68,11 +74,13 @@ class Channel:
         self._journal = ChannelJournal(path, chain.address)
         self.address = self._journal.channel
         self.ledgers = Ledgers(self._journal, projection)
-        self._members = members = Members(mesh, projection)
+        self._members = members = Members(mesh, projection, lambda: chain.standstill() is not None)
+        self.stands, self.hears_majority = members.stands, members.hears_majority
+        quorum = Quorum(mesh, members)
         signatures = ChannelSignatures(chain.chain_id, self.address, chain.signer)
         self._checking = checking = Checking(projection, signatures)
         self.forks = forks = Forks(signatures)
-        self._catching_up = catching_up = CatchingUp(
+        self.catching_up = catching_up = CatchingUp(
             mesh=mesh, members=members, journal=self._journal, ledgers=self.ledgers, checking=checking
         )
         state = ChannelState(projection=projection, members=members, ledgers=self.ledgers, signatures=signatures, forks=forks)
@@ -84,7 +92,7 @@ class Channel:
         self._chain = chain.registry
         self._proposing = Proposing(
             state=state,
-            collecting=Collecting(mesh, members, checking, signatures),
+            collecting=Collecting(mesh, members, checking, signatures, quorum),
             catching_up=catching_up,
             spread=self._spreading.tell,
             used=self._used,
@@ -92,6 +100,16 @@ class Channel:
         self.settling = Settling(chain.registry, projection)
         self.writing = Writing(
             chain=chain.registry, projection=projection, ledgers=self.ledgers, proposing=self._proposing, settling=self.settling
+        )
+        self.standby = Standby(
+            chain=chain.registry,
+            standstill=chain.standstill,
+            state=state,
+            quorum=quorum,
+            proposing=self._proposing,
+            spreading=self._spreading,
+            settling=self.settling,
+            catching_up=catching_up,
         )
         self.anchoring = Anchoring(
             mesh=mesh,
@@ -121,11 +139,11 @@ class Channel:
 
     async def sync(self) -> None:
         """Compare with other members, and help updates through whose writers have ended."""
-        await self._catching_up.sync()
+        await self.catching_up.sync()
         now_s, waiting = self._clock.monotonic_s(), dict[NamespaceId, tuple[int, float]]()
         for proposal in self._journal.signed():
             namespace, number = proposal.update.namespace, proposal.update.number
-            if number <= self.ledgers.of(namespace).number:
+            if number <= self.ledgers.of(namespace).number or not self._members.signs_at(proposal.update.block):
                 continue
             known, since_s = self._unfinished.get(namespace, (0, now_s))
             waiting[namespace] = (number, since_s if known == number else now_s)
@@ -135,6 +153,32 @@ class Channel:
                 except VeilError as error:
                     log.info("update %d is not certified: %s", number, error.message)
         self._unfinished = waiting
+
+    def unrecorded(self) -> list[Row]:
+        """Returns what the chain has yet to learn of a standstill; only its deletions, if the channel is off standby since."""
+        rows = [
+            row for ledger in self.ledgers.all() if self._members.generation(ledger.namespace) for row in ledger.rows.values()
+        ]
+        if not self._members.is_standby:
+            rows = [row for row in rows if row.template_block == EVERY_BLOCK]
+        return [row for row in rows if not is_recorded(row, self._projection)]
+
+    async def record(self) -> None:
+        """Puts that on the chain where it is this node's turn, living objects first. The next call repeats what fails."""
+        rows = sorted(self.unrecorded(), key=lambda row: not row.envelope)
+        settlers = {namespace: self._members.settler(namespace) for namespace in {namespace_of(row.object_id) for row in rows}}
+        own = (row for row in rows if settlers[namespace_of(row.object_id)] == self._members.own)
+
+        async def work() -> None:
+            for row in own:
+                try:
+                    await self.settling.record(row)
+                except ChainStands:
+                    return
+                except VeilError as error:
+                    log.warning("object 0x%s is not on the chain yet: %s", row.object_id.hex(), error.message)
+
+        await asyncio.gather(*(work() for _ in range(min(len(rows), SETTLED_AT_ONCE))))
 
     async def settle(self) -> int:
         """The cluster has given this channel up: have the chain say all that is ahead of it, where it is this node's turn.

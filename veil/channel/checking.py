@@ -9,12 +9,13 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from veil.channel.authority import Authority, Seat, majority
+from veil.channel.authority import Authority, Seat, majority, organisation_seats
 from veil.channel.signatures import ChannelSignatures
 from veil.errors import Forbidden, SignatureInvalid, Untrusted
 from veil.store.projection import Projection
 from veil.types import Address
 from veil.wire.channel import RECEIPTS_MAX, Attested, Update
+from veil.wire.policy import has_standby_channel
 
 
 class Checking:
@@ -34,6 +35,8 @@ class Checking:
         standing = self.standing(update)
         self.check_writer(attested, standing)
         seats, signed = standing.seats(update.namespace), self.receivers(attested)
+        if has_standby_channel(self._projection.policy()):
+            seats = organisation_seats(self._projection)  # as of now: at an earlier block the founder was a majority alone
         count = sum(seat.operator in signed for seat in seats)
         if not seats or count < majority(seats):
             raise Untrusted(f"update {update.number} has the receipts of {count} of {len(seats)} home nodes")

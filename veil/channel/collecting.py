@@ -13,6 +13,7 @@ from veil.channel.authority import Seat, majority
 from veil.channel.checking import Checking
 from veil.channel.home import RECEIPT, Reasons
 from veil.channel.members import Members
+from veil.channel.quorum import Quorum
 from veil.channel.signatures import ChannelSignatures
 from veil.errors import Conflict, Forbidden, Unavailable, VeilError
 from veil.identity import peer_id_text
@@ -45,7 +46,8 @@ class LedgerBehind(Conflict):
 class Collecting:
     """For any update, whoever wrote it."""
 
-    def __init__(self, mesh: Mesh, members: Members, checking: Checking, signatures: ChannelSignatures) -> None:
+    def __init__(self, mesh: Mesh, members: Members, checking: Checking, signatures: ChannelSignatures, quorum: Quorum) -> None:
+        self._quorum = quorum
         self._mesh = mesh
         self._members = members
         self._checking = checking
@@ -58,7 +60,7 @@ class Collecting:
         """
         seats = self._members.seats(proposal.update.namespace)
         alive = set(self._members.alive())
-        here = [seat for seat in seats if seat.peer in alive]
+        here = await self._quorum.signers() if self._members.is_standby else [seat for seat in seats if seat.peer in alive]
         if len(here) < majority(seats):
             raise TooFewReceipts(
                 f"{len(here)} of {len(seats)} home nodes are reachable" if seats else "the namespace has no home nodes",
@@ -76,6 +78,12 @@ class Collecting:
                         return proposal
             if not insist and any(verdict.reason == Reasons.TAKEN for verdict in verdicts.values()):
                 break  # the others would only be halved
+            if (
+                self._members.is_standby
+                and len(here) == majority(seats)
+                and here[0].operator not in self._checking.receivers(proposal)
+            ):
+                break  # each one is needed, and no block could end a tie
         raise self._why(verdicts, len(seats))
 
     async def _ask(self, proposal: Attested, seats: Iterable[Seat]) -> AsyncGenerator[tuple[Seat, ReceiptAnswer], None]:

@@ -13,7 +13,7 @@ from veil.chain.client import RegistryChain
 from veil.chain.contract import Contract, calldata
 from veil.chain.events.logs import RawLog
 from veil.chain.events.plain_logs import PlainLogs
-from veil.chain.governance.released_code import is_made_by
+from veil.chain.governance.released_code import CHANNEL_DOMAIN, is_made_by
 from veil.channel.forks import UpdateReceipt
 from veil.errors import ChainUnavailable, ConfigInvalid, Refused, Untrusted
 from veil.types import Address, Digest, PeerId
@@ -70,7 +70,7 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
 
 async def is_released(chain: RegistryChain, address: Address, release: str = "") -> bool:
     """Whether the channel at ``address`` has the code of ``release``, by default this one, byte for byte."""
-    return await is_made_by(chain.endpoints, address, channel_creation(chain.registry, release), "Veil channel")
+    return await is_made_by(chain.endpoints, address, channel_creation(chain.registry, release), CHANNEL_DOMAIN)
 
 
 class AnchorContract(Protocol):

@@ -8,18 +8,22 @@ import hashlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from heapq import nsmallest
+from itertools import islice
 from typing import Protocol
 
-from veil.channel.generations import in_channel
+from veil.channel.generations import in_channel, on_standby
 from veil.channel.ledger import Key, Ledger, next_number, state_of
 from veil.errors import Conflict, VeilError
 from veil.store.rows import ObjectRow
 from veil.types import Generation, ObjectId
-from veil.wire.channel import LEDGER_ROWS_MAX, ROWS_MAX, Row, Update
-from veil.wire.objects import same_template
+from veil.wire.channel import EVERY_BLOCK, LEDGER_ROWS_MAX, ROWS_MAX, Row, Update
+from veil.wire.objects import KINDS, same_template
 
 KEPT_MAX = LEDGER_ROWS_MAX // 2
 """Objects of a ledger from which on it forgets deleted ones."""
+
+SKIPPED_MAX = 16_384
+"""How many generations a new object may claim for its name from before the channel: a node may have to fill them."""
 
 
 class View(Protocol):
@@ -85,10 +89,12 @@ class UpdateDraft:
     outcomes: tuple[Generation | VeilError, ...]
 
 
-def draft(ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, generation: int, block: int) -> UpdateDraft:
+def draft(
+    ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, generation: int, block: int, standby: bool = False
+) -> UpdateDraft:
     """The next update of ``ledger`` with all of ``changes`` that fit to what there is. No object is in ``changes`` twice.
 
-    ``generation``: the Namespace's. ``block``: the newest one.
+    ``generation``: the series of its number. ``block``: the newest one.
     """
     rows: list[Row] = []
     outcomes: list[Generation | VeilError] = []
@@ -96,24 +102,23 @@ def draft(ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, genera
         before = view.object(*change.key)
         actual = before.generation if before else 0
         if actual != change.expected:
-            outcomes.append(_stale(change, actual))
+            outcomes.append(stale(change, actual))
             continue
-        last = max(actual, change.used, _last_in(ledger, change.key))
         row = next_row(
             before,
             kind=change.kind,
             object_id=change.object_id,
             envelope=change.envelope,
-            generation=in_channel(last),
+            generation=_next_generation(change.key, change.used, ledger, view, standby=standby),
             after=ledger.digest,
-            block=block,
+            block=_block_of(change, block, standby=standby),
         )
         rows.append(row)
         outcomes.append(Generation(row.generation))
     if not rows:
         return UpdateDraft(None, tuple(outcomes))
     left = {**ledger.rows, **{(row.kind, ObjectId(row.object_id)): row for row in rows}}
-    dropped = _forgotten(left, {(row.kind, ObjectId(row.object_id)) for row in rows}, view)
+    dropped = (_recorded if standby else _forgotten)(left, {(row.kind, ObjectId(row.object_id)) for row in rows}, view)
     floor = max([ledger.floor, *(left.pop(key).generation for key in dropped)])
     update = Update(
         namespace=ledger.namespace,
@@ -125,6 +130,34 @@ def draft(ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, genera
         state=state_of(floor, left.values()),
     )
     return UpdateDraft(update, tuple(outcomes))
+
+
+def _next_generation(key: Key, used: int, ledger: Ledger, view: View, *, standby: bool) -> Generation:
+    """A standby channel has no use for the floor: it drops only what the chain has counted."""
+    if standby:
+        return on_standby(ledger.rows[key].generation if key in ledger.rows else 0, max(used, view.anchored_generation(*key)))
+    before = view.object(*key)
+    return in_channel(max(before.generation if before else 0, used, _last_in(ledger, key)))
+
+
+def _block_of(change: ObjectChange | Row, block: int, *, standby: bool) -> int:
+    """A deleted Demand needs no protection from a late transaction: a home node sweeps one that comes back."""
+    return EVERY_BLOCK if standby and not change.envelope and change.kind != KINDS["Demand"] else block
+
+
+def is_recorded(row: Row, view: View) -> bool:
+    """True if the chain says all that ``row`` says, or something newer."""
+    key = (row.kind, ObjectId(row.object_id))
+    if (anchored := view.anchored_object(*key)) is not None:
+        return bool(anchored.envelope) and view.object(*key) == anchored
+    if row.envelope:
+        return view.anchored_generation(*key) >= row.generation
+    return row.template_block != EVERY_BLOCK or view.anchored_generation(*key) >= row.generation - 1
+
+
+def _recorded(rows: Mapping[Key, Row], changed: Collection[Key], view: View) -> list[Key]:
+    """Returns the objects to drop from a standby channel's ledger."""
+    return list(islice((key for key, row in rows.items() if key not in changed and is_recorded(row, view)), ROWS_MAX))
 
 
 def _last_in(ledger: Ledger, key: Key) -> int:
@@ -144,7 +177,7 @@ def _forgotten(rows: Mapping[Key, Row], changed: Collection[Key], view: View) ->
     return nsmallest(min(ROWS_MAX, len(rows) - KEPT_MAX), deleted, key=lambda key: rows[key].generation)
 
 
-def is_drafted(update: Update, ledger: Ledger, view: View, *, generation: int) -> bool:
+def is_drafted(update: Update, ledger: Ledger, view: View, *, generation: int, standby: bool = False) -> bool:
     """Whether ``update`` is what :func:`draft` makes of the same state.
 
     What the chain has changed since does not matter in it: there the chain's generation is the higher one, and counts.
@@ -152,10 +185,12 @@ def is_drafted(update: Update, ledger: Ledger, view: View, *, generation: int) -
     if update.number != next_number(ledger.number, generation):
         return False
     dropped = [(kind, ObjectId(object_id)) for kind, object_id in update.dropped]
-    if any(key not in ledger.rows or not _may_drop(ledger.rows[key], view) for key in dropped):
+    may_drop = is_recorded if standby else _may_drop
+    if any(key not in ledger.rows or not may_drop(ledger.rows[key], view) for key in dropped):
         return False
     return all(
-        row.generation <= view.anchored_generation(row.kind, ObjectId(row.object_id)) or _is_next(row, ledger, update.block, view)
+        row.generation <= view.anchored_generation(row.kind, ObjectId(row.object_id))
+        or _is_next(row, ledger, update.block, view, standby=standby)
         for row in update.rows
     )
 
@@ -166,13 +201,13 @@ def _may_drop(row: Row, view: View) -> bool:
     return view.object(*where) is None and view.anchored_object(*where) is None
 
 
-def _is_next(row: Row, ledger: Ledger, block: int, view: View) -> bool:
+def _is_next(row: Row, ledger: Ledger, block: int, view: View, *, standby: bool) -> bool:
     """Of an object that is not there only the registry knows its last generation: any later one will do."""
     object_id = ObjectId(row.object_id)
-    before, last = view.object(row.kind, object_id), _last_in(ledger, (row.kind, object_id))
-    if before is not None and row.generation != in_channel(max(before.generation, last)):
+    before, least = view.object(row.kind, object_id), _next_generation((row.kind, object_id), 0, ledger, view, standby=standby)
+    if before is not None and row.generation != least:
         return False
-    if before is None and (not row.envelope or row.generation <= last):
+    if before is None and (not row.envelope or row.generation < least):
         return False
     expected = next_row(
         before,
@@ -181,12 +216,13 @@ def _is_next(row: Row, ledger: Ledger, block: int, view: View) -> bool:
         envelope=row.envelope,
         generation=row.generation,
         after=ledger.digest,
-        block=block,
+        block=_block_of(row, block, standby=standby),
     )
-    return row == expected and row.generation % 2 == 0
+    return row == expected and (row.generation <= least + SKIPPED_MAX if standby else row.generation % 2 == 0)
 
 
-def _stale(change: ObjectChange, actual: int) -> Conflict:
+def stale(change: ObjectChange, actual: int) -> Conflict:
+    """Returns the error for a change of an object that is at the generation ``actual``."""
     return Conflict.overtaken(
         f"object 0x{change.object_id.hex()} is at generation {actual}, not {change.expected} (0: it does not exist)",
         hint="another writer changed it first: read it again, then repeat your change",

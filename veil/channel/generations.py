@@ -21,3 +21,13 @@ def in_channel(last: int) -> Generation:
 def on_chain(last: int) -> Generation:
     """The next one, by a transaction."""
     return Generation(last + 1 + last % 2)
+
+
+STANDBY_GAP = 3
+"""How far above the chain's generation a standby channel begins. A transaction that waits in the pool takes the first number
+when blocks come again. The second stays empty, so that the chain counts the channel's template from the channel's number."""
+
+
+def on_standby(last: int, anchored: int) -> Generation:
+    """Returns the next one in a standby channel, where the chain has stopped at ``anchored``."""
+    return Generation(max(last + 1, anchored + STANDBY_GAP))

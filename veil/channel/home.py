@@ -102,6 +102,8 @@ class Home:
         ledger, seats = self._ledgers.of(update.namespace), self._members.seats(update.namespace)
         if self._members.own not in {seat.peer for seat in seats}:
             return ReceiptAnswer(reason=Reasons.NOT_HOME, message="this node does not sign for that namespace")
+        if not self._members.signs_at(update.block):
+            return ReceiptAnswer(reason=Reasons.ABSTAINS, message="this node does not see the chain stand at that block")
         if self._journal.is_new:
             return ReceiptAnswer(
                 reason=Reasons.ABSTAINS, message="this node has not yet learned what happened before its journal began"
@@ -126,8 +128,8 @@ class Home:
         update = proposal.update
         self._checking.check_writer(proposal, Authority(self._projection, self._members.block))
         ledger = self._ledgers.of(update.namespace)
-        generation = self._members.generation(update.namespace)
-        if not is_drafted(update, ledger, self._projection, generation=generation):
+        series = self._members.series(update.namespace)
+        if not is_drafted(update, ledger, self._projection, generation=series, standby=self._members.is_standby):
             raise Conflict("the update is based on another state than this node's")
         try:
             ledger.after(update)

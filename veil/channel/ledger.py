@@ -107,6 +107,10 @@ class Ledger:
             raise Untrusted("an update that leads to another state than it says")
         return Ledger(self.namespace, head, floor, rows)
 
+    def has(self, rows: Iterable[Row]) -> bool:
+        """True if the objects are as ``rows`` say."""
+        return all(self.rows.get((row.kind, ObjectId(row.object_id))) == row for row in rows)
+
     def page(self, after: bytes, count: int) -> tuple[tuple[Row, ...], bool]:
         """The ``count`` rows that follow the key ``after`` (kind and id as bytes), and whether there are more."""
         ordered = sorted((key for key in self.rows if key_bytes(key) > after), key=key_bytes)

@@ -14,8 +14,7 @@ from veil.channel.ledger import Key
 from veil.channel.state import ChannelState
 from veil.errors import Refused, VeilError
 from veil.types import Generation, NamespaceId, namespace_of
-from veil.wire.channel import ROWS_MAX, Attested
-from veil.wire.codec import digest
+from veil.wire.channel import ROWS_MAX, Attested, Row
 
 log = logging.getLogger(__name__)
 
@@ -94,24 +93,26 @@ class Proposing:
         """What became of each. Raises what keeps all of them back."""
         namespace = namespace_of(changes[0].object_id)
         changes = await asyncio.gather(*(self._with_used(change) for change in changes))
-        own: dict[bytes, Outcomes] = {}
-        """By the digests of updates that were proposed here: others may have helped one through."""
+        own: dict[tuple[Row, ...], Outcomes] = {}
+        """By the rows of updates that were proposed here: others may have helped one through."""
         insist = False
         for attempt in range(TRIES):
             if attempt:
                 await asyncio.sleep(PAUSE_S * random.uniform(0, 2**attempt))  # noqa: S311 - jitter
-            if (before := own.get(self._ledgers.of(namespace).digest)) is not None:
-                return before
+            for rows, outcomes in own.items():
+                if self._ledgers.of(namespace).has(rows):
+                    return outcomes
             drafted = draft(
                 self._ledgers.of(namespace),
                 changes,
                 self._projection,
-                generation=self._members.generation(namespace),
+                generation=self._members.series(namespace),
+                standby=self._members.is_standby,
                 block=self._members.block,
             )
             if drafted.update is None:
                 return drafted.outcomes
-            own[digest(drafted.update)] = drafted.outcomes
+            own[drafted.update.rows] = drafted.outcomes
             proposal = Attested(update=drafted.update, signature=await self._signatures.write(drafted.update))
             try:
                 await self.finish(proposal, insist=insist)

@@ -8,15 +8,26 @@ It pays about 6,000 gas for each generation that it skips. When an object is 256
 chain.
 """
 
+import asyncio
+from weakref import WeakValueDictionary
+
+from tenacity import retry, retry_if_exception, stop_after_attempt, wait_random
+
 from veil.chain.ports import ObjectChain
+from veil.channel.drafting import is_recorded
 from veil.channel.generations import in_channel, on_chain
-from veil.errors import Conflict
+from veil.channel.ledger import Key
+from veil.errors import Conflict, NotFound
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Generation, NamespaceId, ObjectId, namespace_of
+from veil.wire.channel import EVERY_BLOCK, Row
 from veil.wire.objects import KINDS, same_template
 
 NAMESPACE = KINDS["Namespace"]
+
+RECORDING_TRIES = 8
+"""Two nodes can record one object at once. The slower one goes on from where the faster one got."""
 
 
 def next_envelopes(last: int, seen: ObjectRow | None, envelope: bytes, *, to: int) -> list[bytes]:
@@ -30,12 +41,60 @@ def next_envelopes(last: int, seen: ObjectRow | None, envelope: bytes, *, to: in
     return [envelope if number >= since else b"" for number in range(last + 1, to + 1)]
 
 
+def _was_overtaken(error: BaseException) -> bool:
+    return isinstance(error, NotFound) or (isinstance(error, Conflict) and error.is_overtaken)
+
+
+def _missing(row: Row, last: int) -> list[bytes]:
+    """Returns the envelopes that the registry lacks after generation ``last``.
+
+    It also counts those of a deleted object: the next one of that name then begins where the deletion no longer hides it.
+    """
+    if not row.envelope:
+        return [b""] * (row.generation - 1 - last) if row.template_block == EVERY_BLOCK else []
+    return [row.envelope if number >= row.template_generation else b"" for number in range(last + 1, row.generation + 1)]
+
+
 class Settling:
     """Writes on the chain what may be ahead of it. Implements :class:`veil.chain.ports.Objects`."""
 
     def __init__(self, chain: ObjectChain, projection: Projection) -> None:
         self._chain = chain
         self._projection = projection
+        self._recording = WeakValueDictionary[Key, asyncio.Lock]()
+
+    @retry(
+        retry=retry_if_exception(_was_overtaken),
+        stop=stop_after_attempt(RECORDING_TRIES),
+        wait=wait_random(0.2, 2.0),
+        reraise=True,
+    )
+    async def record(self, row: Row) -> None:
+        """Has the chain say what a standby channel's ``row`` says, under the same generation.
+
+        No transaction goes beyond that generation, so one that the next standstill catches overtakes no later write.
+        """
+        key = (row.kind, ObjectId(row.object_id))
+        async with self._recording.setdefault(key, asyncio.Lock()):
+            if is_recorded(row, self._projection):
+                return
+            state = await self._chain.object_state(*key)
+            anchored = self._projection.anchored_object(*key)
+            finalizers = state.finalizers if row.envelope else 0
+            is_read = anchored is not None and state.exists and state.generation == anchored.generation
+            if anchored is not None and is_read and anchored.deleting and anchored.generation < row.generation:
+                # A late transaction began this deletion, which was never acknowledged.
+                await self._chain.remove_finalizer(*key, state.finalizers)
+                state, is_read = await self._chain.object_state(*key), False
+            if envelopes := _missing(row, state.generation):
+                generation = await self._chain.apply_in_order(*key, state, envelopes, finalizers=finalizers)
+                if not row.envelope:
+                    await self._chain.delete_object(*key, generation)
+                return
+            seen = self._projection.object(*key)
+            is_left_over = is_read and (seen is None or not seen.envelope)  # another node's late recording creates an empty one
+            if is_left_over or (state.exists and row.template_block == EVERY_BLOCK and state.generation < row.generation):
+                await self._chain.delete_object(*key, Generation(state.generation))
 
     async def apply_object(
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int = 0

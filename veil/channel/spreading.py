@@ -3,14 +3,16 @@
 import asyncio
 import logging
 
+from veil.channel.authority import majority
 from veil.channel.catching_up import CatchingUp
 from veil.channel.checking import Checking
+from veil.channel.collecting import TooFewReceipts
 from veil.channel.forks import Forks
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
 from veil.errors import Conflict, VeilError
 from veil.mesh.ports import Mesh
-from veil.types import PeerId
+from veil.types import NamespaceId, PeerId
 from veil.wire.channel import Attested
 from veil.wire.codec import decode, encode
 
@@ -61,12 +63,26 @@ class Spreading:
 
         async def tell(peer: PeerId) -> None:
             async with at_once:
-                try:
-                    await self._mesh.request(peer, CERTIFIED, payload, deadline_s=TELL_DEADLINE_S)
-                except VeilError as error:
-                    log.debug("an update did not reach a member: %s", error.message)
+                await self._reaches(peer, payload)
 
         await asyncio.gather(*(tell(peer) for peer in self._members.alive() if peer != self._members.own))
+
+    async def deliver(self, namespace: NamespaceId) -> None:
+        """Returns once a majority of the organisations has the ledger, which then outlives this node. Raises TooFewReceipts."""
+        head = self._ledgers.of(namespace).head
+        assert head is not None, "a ledger without an update"
+        seats, payload = self._members.reachable_organisations(), encode(head)
+        count = sum(await asyncio.gather(*(self._reaches(seat.peer, payload) for seat in seats)))
+        if count < majority(self._members.organisations()):
+            raise TooFewReceipts(f"only {count} organisations have the update")
+
+    async def _reaches(self, peer: PeerId, payload: bytes) -> bool:
+        try:
+            await self._mesh.request(peer, CERTIFIED, payload, deadline_s=TELL_DEADLINE_S)
+        except VeilError as error:
+            log.debug("an update did not reach a member: %s", error.message)
+            return False
+        return True
 
     async def _hear(self, sender: PeerId, payload: bytes) -> bytes:
         attested = decode(payload, Attested)

@@ -6,7 +6,7 @@ there are no transactions: what tells such a one from one that cannot be read is
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from veil import metrics
 from veil.chain.events.history import keep_up
@@ -113,8 +113,8 @@ class ChainFollower:
         finally:
             end()
 
-    async def catch_up(self) -> None:
-        """Returns once :attr:`caught_up` is true."""
+    async def catch_up(self, read_ahead: Callable[[], Awaitable[None]] | None = None) -> None:
+        """Returns once :attr:`caught_up` is true. ``read_ahead`` first fetches what counts ahead of the chain."""
         while not self.caught_up:
             try:
                 head = await self._chain.head()
@@ -122,7 +122,10 @@ class ChainFollower:
                 log.warning("the chain's head cannot be read: %s: %s", error.reason, error.message)
                 await asyncio.sleep(CATCH_UP_RETRY_S)
                 continue
-            self.caught_up = self._projection.head()[0] >= head.rv
+            is_read = self._projection.head()[0] >= head.rv
+            if is_read and read_ahead is not None:
+                await read_ahead()
+            self.caught_up = is_read
             if not self.caught_up:
                 await asyncio.sleep(CATCH_UP_POLL_S)
         log.info("this node has caught up with the chain")

@@ -174,7 +174,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
 
 
 async def _catch_up(parts: NodeParts) -> None:
-    await parts.state.follower.catch_up()
+    await parts.state.follower.catch_up(parts.upkeep.channel.catch_up)
     for name, loop in parts.circles.loops.items():
         if name not in UNHURRIED:
             loop.poke()

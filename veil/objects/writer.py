@@ -81,6 +81,8 @@ class WriterLookups:
     """Returns the nodes that hear of a write ahead of its block (:mod:`veil.objects.announcing`)."""
     builds: BuildsOf = _not_known
     """Returns what a template's tags stand for (:mod:`veil.agent.plan.builds`)."""
+    next_generation: Callable[[ObjectRow], int] = lambda row: row.generation + 1
+    """Returns the generation that an object's next change gets; a state channel skips some."""
 
 
 class ChainWriter:
@@ -106,6 +108,7 @@ class ChainWriter:
         self._store = store
         self._keys = lookups.keys
         self._builds = lookups.builds
+        self._next_generation = lookups.next_generation
         self._random = SystemRandom()
         self._announcing = Announcing(mesh, chain, concerned=lookups.concerned)
         self._namespaces = Namespaces(chain, projection)
@@ -297,7 +300,7 @@ class ChainWriter:
         is_same = same_template(row.envelope, data)
         if not is_same or (before is not None and envelope.replicas > before.replicas):
             remark(f"Job {envelope.name} has finished and does not run again: for another run, {RUN_AGAIN}")
-        record = outcome._replace(generation=row.template_generation if is_same else row.generation + 1)
+        record = outcome._replace(generation=row.template_generation if is_same else self._next_generation(row))
         return structs.replace(envelope, steering=structs.replace(envelope.steering, ended=record))
 
     def _show_with_record(self, written: Obj) -> None:

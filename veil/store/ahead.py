@@ -4,11 +4,11 @@ An object counts as it is here only while the chain has no generation of it that
 looked at anew what the chain has.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 
 from veil.store.rows import ObjectRow
-from veil.types import Address, NamespaceId, ObjectId, namespace_object_id, namespace_of
+from veil.types import Address, ObjectId, namespace_object_id, namespace_of
 from veil.wire.objects import KINDS
 
 Key = tuple[int, ObjectId]
@@ -40,25 +40,34 @@ class Ahead:
         return row.generation if row else 0
 
     def look(
-        self, anchored: Mapping[Key, ObjectRow], ended: Mapping[Key, int], awaits_owner: Callable[[NamespaceId], bool]
-    ) -> None:
-        """Find out what counts beside the chain's objects and the last generations of those that it deleted."""
-        self.shown = {
-            key: self._as_shown(row, anchored, awaits_owner)
-            for key, row in self._rows.items()
-            if (_is_newer(row, anchored[key]) if key in anchored else row.generation > ended.get(key, 0))
-        }
+        self,
+        touched: Collection[Key] | None,
+        anchored: Mapping[Key, ObjectRow],
+        ended: Callable[[Key], int],
+        owner_in: Callable[[ObjectRow], Address],
+    ) -> Collection[Key]:
+        """Finds out what counts of the objects ``touched`` (None: of all), and returns those that it looked at.
+
+        ``ended`` gives the last generation of an object that the chain has deleted.
+        """
+        keys = list(self._rows | self.shown) if touched is None else touched
+        for key in keys:
+            row = self._rows.get(key)
+            if row is not None and (_is_newer(row, anchored[key]) if key in anchored else row.generation > ended(key)):
+                self.shown[key] = self._as_shown(row, anchored, owner_in)
+            else:
+                self.shown.pop(key, None)
+        return keys
 
     def _as_shown(
-        self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], awaits_owner: Callable[[NamespaceId], bool]
+        self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], owner_in: Callable[[ObjectRow], Address]
     ) -> ObjectRow | None:
-        """An object is whose the chain says; one that it does not know is the namespace's owner's, once that has agreed."""
+        """An object is whose the chain says; one that it does not know gets the ``owner_in`` its Namespace."""
         space = anchored.get((NAMESPACE, namespace_object_id(namespace_of(row.object_id))))
         if not row.envelope or space is None:
             return None
         before = anchored.get((row.kind, row.object_id))
-        is_nobodys = before is None and awaits_owner(namespace_of(row.object_id))
-        return replace(row, owner=Address("") if is_nobodys else (before or space).owner)
+        return replace(row, owner=before.owner if before else owner_in(space))
 
 
 def _is_newer(row: ObjectRow, anchored: ObjectRow) -> bool:

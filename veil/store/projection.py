@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from veil import __version__
 from veil.errors import DeadlineExceeded
-from veil.store.ahead import Ahead, Key
+from veil.store.ahead import NAMESPACE, Ahead, Key
 from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
 from veil.store.name_reuse import NamespaceLife, life_from
@@ -71,7 +71,7 @@ from veil.wire import compatibility
 from veil.wire.compatibility import release_of
 from veil.wire.objects import Annex, Envelope
 from veil.wire.offers import ORGANISATION_LABEL
-from veil.wire.policy import least_version_in
+from veil.wire.policy import has_standby_channel, least_version_in
 
 LATEST = "latest"
 
@@ -153,7 +153,7 @@ class Projection:
         self.revision += 1
         self.log_revision += 1
         self._revisions.update(iter(TABLES))
-        self._look_ahead([*((kind, of) for kind, rows in self._by_kind.items() for of in rows), *self._objects])
+        self._look_ahead([*((kind, of) for kind, rows in self._by_kind.items() for of in rows), *self._objects], everything=True)
 
     def _once(self, table: str, what: Any, read: Callable[[], T]) -> T:
         """What ``read`` gives, read again only after ``table`` has changed. ``what`` names it among all that is read there."""
@@ -191,7 +191,8 @@ class Projection:
         if {ORGANISATIONS.name, ORGANISATION_RECORDS.name, POLICY.name} & writer.changed:
             self._known.pop(NODES.name, None)
         if writer.touched or NAMESPACES.name in writer.changed:
-            self._look_ahead(writer.touched)
+            of_namespaces = NAMESPACES.name in writer.changed or any(kind == NAMESPACE for kind, _ in writer.touched)
+            self._look_ahead(writer.touched, everything=of_namespaces)
         for callback in tuple(self._subscribers):
             callback()
 
@@ -282,19 +283,24 @@ class Projection:
 
     def put_ahead(self, rows: Iterable[ObjectRow], gone: Iterable[Key] = ()) -> None:
         """Objects that count though the chain has older ones, or none (:mod:`veil.store.ahead`). Subscribers are called."""
+        rows, gone = list(rows), list(gone)
         self._ahead.put(rows, gone)
         self.revision += 1
-        self._look_ahead()
+        self._look_ahead([*gone, *((row.kind, row.object_id) for row in rows)])
         for callback in tuple(self._subscribers):
             callback()
 
-    def _look_ahead(self, touched: Iterable[Key] = ()) -> None:
-        """Finds out what counts now of the objects that are ahead or were ``touched``, and reports those that have changed."""
-        before = self._ahead.shown
+    def _look_ahead(self, touched: list[Key], *, everything: bool = False) -> None:
+        """Finds out what counts now of the objects ``touched``, or also of all that are ahead, and reports the changed ones."""
+        ahead: Iterable[Key] = ()
         if self._ahead:
-            ended = self._once(ENDED.name, "all", self._ended)
-            self._ahead.look(self._objects, ended, lambda namespace: self.namespace(namespace).awaits_owner)
-        for kind, of in (*touched, *before, *self._ahead.shown):
+            ahead = self._ahead.look(
+                None if everything else touched,
+                self._objects,
+                self._ended,
+                self._owner_in,
+            )
+        for kind, of in (*touched, *ahead):
             if (row := self.object(kind, of)) == self._by_kind[kind].get(of):
                 continue
             if row is None:
@@ -304,8 +310,20 @@ class Projection:
             for callback in self._object_subscribers:
                 callback((kind, of))
 
-    def _ended(self) -> dict[Key, int]:
-        return {(kind, object_id): generation for kind, object_id, generation in self._tables.scan(ENDED)}
+    def _owner_in(self, namespace: ObjectRow) -> Address:
+        """Returns whose an object is that the chain lacks: the namespace's owner's, once that has agreed.
+
+        On standby a role's oldest member stands for it, because the settings of nodes name accounts.
+        """
+        if self.namespace(namespace_of(namespace.object_id)).awaits_owner:
+            return Address("")
+        role = self.owner_role(namespace.owner) if has_standby_channel(self.policy()) else b""
+        holders = self._once(ROLES.name, "all", self.roles).get(role, ()) if role else ()
+        return next((node.operator for node in self.members().values() if node.operator in holders), namespace.owner)
+
+    def _ended(self, key: Key) -> int:
+        row = self._once(ENDED.name, key, lambda: self._tables.read(ENDED, *key))
+        return row[2] if row else 0
 
     def objects_ahead(self) -> list[ObjectRow]:
         """Those that the chain has in an older generation, or not at all."""
@@ -322,7 +340,7 @@ class Projection:
     def anchored_generation(self, kind: int, object_id: ObjectId) -> int:
         """The last that the chain gave it, be it deleted since the cluster has a channel; 0 for none that is known."""
         row = self._objects.get((kind, object_id))
-        return row.generation if row else self._once(ENDED.name, "all", self._ended).get((kind, object_id), 0)
+        return row.generation if row else self._ended((kind, object_id))
 
     def last_generation(self, kind: int, object_id: ObjectId) -> int:
         """The highest that is known here of an object of that id, be it deleted."""

@@ -29,6 +29,9 @@ RECEIPTS_MAX = 8
 NAMESPACES_MAX = 16_384
 """How many ledgers one list may have."""
 
+EVERY_BLOCK = 2**63 - 1
+"""The ``template_block`` of a deletion that also holds against lower generations which later blocks bring."""
+
 Signature = Annotated[bytes, Meta(min_length=65, max_length=65)]
 """An account's (r, s, v) over an EIP-712 message."""
 

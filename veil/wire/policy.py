@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import lru_cache
 from typing import Annotated, Any, Literal
 
 from eth_utils.address import to_checksum_address
@@ -183,6 +184,12 @@ def names_channel(content: bytes) -> bool:
         return read_policy(content).has_channel
     except WireInvalid:
         return False
+
+
+@lru_cache(maxsize=2)
+def has_standby_channel(content: bytes) -> bool:
+    """True if these policy bytes name a state channel, and keep it on standby."""
+    return names_channel(content) and read_policy(content).channel_standby
 
 
 def shown(policy: ClusterPolicy) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.client import RegistryChain
 from veil.chain.events.projector import follow
 from veil.chain.records import Right
+from veil.chain.standstill import Standstill
 from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract, channel_creation
 from veil.identity import Identity
@@ -22,7 +23,7 @@ from veil.types import Address, Generation, ObjectId, SystemClock
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
-from veil.wire.policy import ClusterPolicy, changed
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed
 from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
@@ -55,7 +56,13 @@ class Node:
 
 
 @pytest.fixture
-async def nodes(deployed: Any, tmp_path: Path) -> AsyncIterator[list[Node]]:
+def standstills() -> list[Standstill]:
+    """Holds the standstill that all nodes see, if any."""
+    return []
+
+
+@pytest.fixture
+async def nodes(deployed: Any, tmp_path: Path, standstills: list[Standstill]) -> AsyncIterator[list[Node]]:
     """Home nodes of one namespace, each of another operator."""
     clients, identities = [await deployed.client(index) for index in range(3)], [Identity.generate() for _ in range(3)]
     admin, network, made = clients[0], FakeNetwork(), list[Node]()
@@ -84,6 +91,7 @@ async def nodes(deployed: Any, tmp_path: Path) -> AsyncIterator[list[Node]]:
                 registry=client,
                 contract=ChannelContract(client, contract),
                 signer=deployed.signers[index],
+                standstill=lambda: next(iter(standstills), None),
             ),
             mesh=mesh,
             projection=projection,
@@ -130,3 +138,39 @@ async def test_the_ends_of_ledgers_are_anchored(nodes: list[Node], monkeypatch: 
     assert nodes[1].projection.object(WORKLOAD, WEB) is not None
     await nodes[2].channel.anchoring.sync()
     assert await contract.last() == 1, "nothing is new"
+
+
+async def test_a_standstill_is_recorded_over_the_transactions_that_it_caught(
+    nodes: list[Node], standstills: list[Standstill]
+) -> None:
+    first, job = nodes[0], object_id("default", "job")
+    standby = first.channel.standby
+
+    def version(number: int) -> bytes:
+        return encode_envelope(
+            Envelope(kind="Workload", namespace="default", name="web", uid=bytes(16), body=bytes([number]) * 32)
+        )
+
+    async def read_by_all() -> None:
+        head = await first.chain.head()
+        for node in nodes:
+            await node.projection.wait_until(lambda node=node: node.projection.head()[0] >= head.rv, 10)  # type: ignore[misc]
+
+    named = {"channel": bytes.fromhex(first.channel.address[2:]), "channel_standby": True}
+    await first.chain.set_policy(encode(changed(NEW_CLUSTER, named)))
+    generation = await first.chain.apply_object(WORKLOAD, WEB, Generation(0), version(0))
+    await read_by_all()
+    standstills.append(Standstill(0))
+    for number in range(1, 66):  # more than one transaction holds
+        generation = await standby.apply_object(WORKLOAD, WEB, generation, version(number))
+    await standby.delete_object(WORKLOAD, job, await standby.apply_object(WORKLOAD, job, Generation(0), b"job"))
+    standstills.clear()
+    await first.chain.apply_object(WORKLOAD, WEB, Generation(1), version(1))
+    await first.chain.apply_object(WORKLOAD, job, Generation(0), b"job")
+    await first.channel.record()
+    await read_by_all()
+    for node in nodes:
+        row = node.projection.anchored_object(WORKLOAD, WEB)
+        assert row is not None
+        assert (row.generation, row.template_generation, row.envelope) == (generation, generation, version(65))
+        assert (node.projection.anchored_object(WORKLOAD, job), node.channel.unrecorded()) == (None, [])

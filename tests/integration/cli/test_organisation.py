@@ -9,6 +9,7 @@ import pytest
 from tests.integration.chain.organisations.founded import Founded, founded_on
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.organisations.requests import JoinKind
+from veil.cli.diagnosis.timelock_checks import _findings
 from veil.config import write_settings
 from veil.identity import peer_id_text
 
@@ -62,6 +63,18 @@ async def test_administrative_commands_are_votes(members: Members) -> None:
     await place.refused(1, "is not the key", "organisation", "leave", "beta", *members.key("alpha"))
     await members.run("beta", "organisation leave beta")
     assert list(await members.listed()) == ["alpha"]
+
+
+async def test_one_vote_gives_a_cluster_the_standby_channel_that_doctor_names(members: Members) -> None:
+    async def advice() -> list[str]:
+        return [result.todo for result in await _findings(members.place.home) if result.check == "channel"]
+
+    line = "policy set --channel standby"
+    assert f"`veil {line}`" in (await advice())[0]
+    await members.place.refused(1, "all the time", *line.split(), "--least-version", "none", *members.key("alpha"))
+    assert (await members.run("alpha", line))["state"] == "Voted"
+    assert (await members.run("beta", line))["channelStandby"]
+    assert await advice() == []
 
 
 async def test_a_lost_key_is_replaced_through_the_timelock_and_then_moves_the_seat(members: Members) -> None:

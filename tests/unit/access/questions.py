@@ -77,6 +77,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "channel-heads/1": [HeadsQuestion()],
         "channel-ledger/1": [LedgerQuestion(namespace=SPACE)],
         "channel-receipt/1": [example_with(Attested)],
+        "channel-stands/1": [HeadsQuestion()],
         "exec-input/1": [ExecInput(session=OPEN, data=b"okapi-commands")],
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],

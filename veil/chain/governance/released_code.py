@@ -15,6 +15,9 @@ from veil.chain.governance.deploy import code_creation, governor_creation, proxy
 from veil.errors import NotFound, Refused, Untrusted, VeilError
 from veil.types import Address
 
+CHANNEL_DOMAIN = "Veil channel"
+"""The state channel's contract accepts signatures under this name."""
+
 ANYBODY = Address("0x" + "11" * 20)
 """This account goes to constructors that take one and keep it elsewhere than in the code."""
 

@@ -4,7 +4,7 @@ The deployer is a fresh account that sends nothing else. So every address is kno
 interrupted deployment got.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
@@ -19,7 +19,7 @@ from veil.chain.endpoints.failover import Endpoints
 from veil.chain.events import logs
 from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.deploy import CODE, NOWHERE, check_chain, code_creation, proxy_creation, sending, timelock_creation
-from veil.chain.governance.released_code import is_made_by
+from veil.chain.governance.released_code import CHANNEL_DOMAIN, is_made_by
 from veil.chain.governance.time_to_leave import DELAY_S
 from veil.chain.organisation_names import name_word
 from veil.chain.transactions.sender import DEADLINE_S, Sender
@@ -30,10 +30,10 @@ from veil.types import Address
 from veil.wire.nodes import prove_possession
 from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, write_policy
 
-FOUNDING_GAS = 28_000_000
+FOUNDING_GAS = 30_000_000
 """How much gas the deployer needs ether for."""
 
-_PROXY, _COUNCIL, _TIMELOCK = range(len(CODE), len(CODE) + 3)
+_PROXY, _COUNCIL, _TIMELOCK, _CHANNEL = range(len(CODE), len(CODE) + 4)
 """The deployer creates these with the nonces after those of the code."""
 
 
@@ -69,16 +69,22 @@ async def found_registry(
     finality: Literal["latest", "safe", "finalized"] | None = None,
     policy: ClusterPolicy = NEW_CLUSTER,
     delay_s: int = DELAY_S,
+    channel: Callable[[Address], bytes] | None = None,
 ) -> FoundedRegistry:
     """Sends what is still missing of the deployment. The founder's node is then Active, and ``deployer`` holds no role.
 
+    ``channel`` makes the contract of a channel on standby (:func:`veil.channel.contract.channel_creation`).
     Raises Conflict if ``deployer`` has sent anything else, NotYet while an earlier transaction stays in the pool.
     """
     name = name_word(founder.name)
     registry, council, timelock = (_created_at(deployer.address, nonce) for nonce in (_PROXY, _COUNCIL, _TIMELOCK))
+    creations = _creations(deployer.address, delay_s)
+    if channel is not None:
+        creations.append(channel(registry))
+        policy = changed(policy, {"channel": bytes.fromhex(_created_at(deployer.address, _CHANNEL)[2:]), "channel_standby": True})
     async with sending(rpc, deployer) as sender:
         await check_chain(sender.endpoints)
-        await _create(sender, deployer.address, _creations(deployer.address, delay_s))
+        await _create(sender, deployer.address, creations)
         contract = Contract(sender.endpoints, registry)
         if await contract.read_plain("council") == NOWHERE:
             chain_id = int(await reach(sender.endpoints, lambda one: one.call(str, "eth_chainId")), 16)
@@ -110,7 +116,7 @@ async def _create(sender: Sender, deployer: Address, creations: Sequence[bytes])
     for nonce, creation in enumerate(creations):
         address = _created_at(deployer, nonce)
         if nonce < sent:
-            is_there = await is_made_by(sender.endpoints, address, creation)
+            is_there = await is_made_by(sender.endpoints, address, creation, CHANNEL_DOMAIN if nonce == _CHANNEL else "")
         else:
             is_there = (await sender.send(None, creation)).contract == address
         if not is_there:

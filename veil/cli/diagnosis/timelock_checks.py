@@ -14,6 +14,8 @@ from veil.cli.superseded import superseded
 from veil.config import load_settings
 from veil.errors import VeilError
 from veil.types import Address
+from veil.wire.compatibility import STANDBY_CHANNEL
+from veil.wire.policy import least_version_in, names_channel
 
 TODO = "if you disagree, leave before then: `veil node leave`"
 
@@ -58,3 +60,8 @@ async def _checked(chain: RegistryChain, near_block: int) -> AsyncIterator[Check
         yield CheckResult("registry", Level.WARN, HOLDS_LEAVERS, "a proposer runs `veil registry upgrade`")
     for contract in await superseded(chain, governing):
         yield CheckResult("registry", Level.WARN, contract.said, contract.todo)
+    policy = await chain.get_policy()
+    if await chain.council() is not None and not names_channel(policy):
+        least = "" if STANDBY_CHANNEL.is_in(least_version_in(policy)) else f" --least-version {STANDBY_CHANNEL.version}"
+        todo = f"a majority of the organisations runs `veil policy set --channel standby{least}`"
+        yield CheckResult("channel", Level.WARN, "while the chain stands, no object can change and no replica moves", todo)

@@ -102,6 +102,7 @@ async def _found(machine: "NewMachine") -> None:
 async def _deploy(machine: "NewMachine") -> None:
     from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
     from veil.chain.transactions.signer import LocalSigner
+    from veil.channel.contract import channel_creation
     from veil.founding.answers import key_file
     from veil.members_chain.founding import make_genesis, prepare
 
@@ -116,5 +117,7 @@ async def _deploy(machine: "NewMachine") -> None:
         rpc = prepare(directory, genesis, answers.address)
         await machine.start_chain()
     with machine.steps.step("the registry is deployed, and only the members' votes govern it"):
-        made = await found_registry(rpc.replace(",", " ").split(), deployer, founder, finality=None if answers.rpc else "latest")
+        made = await found_registry(
+            rpc.replace(",", " ").split(), deployer, founder, finality=None if answers.rpc else "latest", channel=channel_creation
+        )
     machine.become_member(answers.name, rpc, made.registry, made.block)

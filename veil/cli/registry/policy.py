@@ -19,6 +19,7 @@ from veil.cli.registry.administration import (
     registry,
     registry_read,
 )
+from veil.cli.registry.channel import standby_contract
 from veil.cli.registry.least_version import LeastVersion, check_members, lowering_warnings
 from veil.cli.registry.signers import signers, trust_signer
 from veil.cli.registry.values import ADDRESS, ANY_ETHER, ether
@@ -50,12 +51,17 @@ class _Manifest(click.ParamType[bytes]):
 MANIFEST = _Manifest()
 
 
+STANDBY = b"standby"
+
+
 class _Channel(click.ParamType[bytes]):
-    """The address of a contract, or none."""
+    """The address of a contract, none, or standby."""
 
     name = "address"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
+        if value == "standby":
+            return STANDBY
         return b"" if value == "none" else bytes.fromhex(ADDRESS.convert(value, param, ctx)[2:])
 
 
@@ -128,7 +134,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 @click.option(
     "--channel",
     type=CHANNEL,
-    help="the address of a state channel from `veil registry channel`, or `none`",
+    help="`standby` to keep working while the chain stands, an address from `veil registry channel` to use always, or `none`",
 )
 @click.option(
     "--terms",
@@ -177,6 +183,8 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
 
     if not changes:
         raise ConfigInvalid("nothing to change", hint="give at least one option: see `veil policy set --help`")
+    if "channel" in changes:
+        changes = changes | {"channel_standby": changes["channel"] == STANDBY}
     async with registry_read(directory, None) as (_, projection):
         before = read_policy(projection.announced_policy())
         warn_of_notice(projection, content := write_policy(changed(before, changes)))
@@ -186,7 +194,10 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     for warning in lowering_warnings(before.least_version, wanted.least_version):
         click.echo(f"warning: {warning}", err=True)
     async with registry(directory, keystore) as chain:
-        if channel := wanted.channel_address if "channel" in changes else "":
+        if changes.get("channel_standby"):
+            wanted = changed(wanted, {"channel": bytes.fromhex((await standby_contract(chain, before))[2:])})
+            content = write_policy(wanted)
+        elif channel := wanted.channel_address if "channel" in changes else "":
             await check_channel(chain, Address(channel))
         await chain.set_policy(content)
     return wanted

@@ -10,7 +10,7 @@ export const inWords = (spec) => ({
   "Other organisations' nodes that a workload must select": spec.minCandidates && `at least ${spec.minCandidates}`,
   "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of an organisation in an hour` : "any number of replicas"),
   "A shard keeps its coordinators for": spec.terms && (spec.terms === "hours" ? "an hour" : "256 blocks"),
-  "State channel": spec.channel,
+  "State channel": spec.channelStandby ? `${spec.channel}, on standby` : spec.channel,
 });
 
 /** Lines `[what, before, after]` of what `settings` would change. */

@@ -113,6 +113,7 @@ def make_channel(base: Foundation, state: ClusterState, path: Path, address: Add
             registry=base.chain,
             contract=ChannelContract(base.chain, address),
             signer=base.signer,
+            standstill=lambda: state.follower.standstill,
         ),
         mesh=state.mesh,
         projection=state.projection,
@@ -138,6 +139,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
             keys=lambda: sealing_keys(keys.epochs.parts),
             concerned=work.placement.coordinators_of,
             builds=builds_of,
+            next_generation=channel.next_generation,
         ),
     )
 

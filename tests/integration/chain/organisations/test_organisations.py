@@ -20,10 +20,12 @@ from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_regis
 from veil.chain.organisations.requests import JoinKind, JoinRequest
 from veil.chain.records import InvitationStatus, Right
 from veil.chain.transactions.sender import Sender
+from veil.channel.contract import channel_creation, check_channel
 from veil.errors import Conflict, Forbidden, Untrusted
 from veil.identity import Identity
 from veil.types import Generation
 from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.wire.policy import read_policy
 
 pytestmark = pytest.mark.chain
 
@@ -45,15 +47,19 @@ async def test_a_founding_that_is_killed_after_each_transaction_ends_whole(
         raise InterruptedError
 
     monkeypatch.setattr(Sender, "send", killed)
-    for _ in range(10):
+    for _ in range(11):
         with suppress(InterruptedError):
-            await found_registry([deployed.chain.rpc_url], deployer, founder)
-    done = await found_registry([deployed.chain.rpc_url], deployer, founder)
+            await found_registry([deployed.chain.rpc_url], deployer, founder, channel=channel_creation)
+    done = await found_registry([deployed.chain.rpc_url], deployer, founder, channel=channel_creation)
 
     assert done.registry == registry_address(deployer.address)
     assert max(gas) < BLOCK_GAS_MIN
     assert sum(gas) < FOUNDING_GAS
-    found = await status(await replace(deployed, registry=done.registry, block=done.block).client(), done.block)
+    client = await replace(deployed, registry=done.registry, block=done.block).client()
+    policy = read_policy(await client.get_policy())
+    assert policy.channel_standby
+    await check_channel(client, policy.channel_address)
+    found = await status(client, done.block)
     daily = {role: [done.council] for role in ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN")}
     assert found.roles == daily | {ADMIN: [done.timelock], "organisation/alpha": [founder.account]}
     assert (found.timelock_roles["PROPOSER_ROLE"], found.timelock_roles[ADMIN]) == ([done.council], [done.timelock])
