@@ -126,19 +126,17 @@ class Cluster:
 
     def logs(self) -> list[dict[str, Any]]:
         """Every log of the registry, by eth_getLogs and nothing else."""
-        chain = self.chain
-        question = {
-            "jsonrpc": "2.0",
-            "id": 1,
-            "method": "eth_getLogs",
-            "params": [{"address": chain["contract"], "fromBlock": "0x0", "toBlock": "latest"}],
-        }
+        whole = {"address": self.chain["contract"], "fromBlock": "0x0", "toBlock": "latest"}
+        found: list[dict[str, Any]] = self.ask_chain("eth_getLogs", whole)
+        return found
+
+    def ask_chain(self, method: str, *params: object) -> Any:
+        question = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
         request = urllib.request.Request(
-            chain["rpc"], json.dumps(question).encode(), headers={"Content-Type": "application/json"}, method="POST"
+            self.chain["rpc"], json.dumps(question).encode(), headers={"Content-Type": "application/json"}, method="POST"
         )
         with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
-            found: list[dict[str, Any]] = json.load(answer)["result"]
-        return found
+            return json.load(answer)["result"]
 
     @functools.cached_property
     def chain(self) -> dict[str, Any]:
