@@ -192,10 +192,10 @@ def test_never_two_live_bindings_while_the_chain_stops_and_goes_in_a_hostile_wor
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_three_days_and_two_thousand_changes_without_a_founder():
+def test_three_days_and_two_thousand_changes_without_a_founder(monkeypatch):
     """The wall clock skips the idle time between two changes."""
     world, changes, skipped_s = founded(), 2000, 0.0
-    world.clock.now_s = lambda: world.now + skipped_s
+    monkeypatch.setattr(type(world.clock), "now_s", lambda clock: clock.time_s + skipped_s)
     switch_off(world, 0)
     for _ in range(changes):
         workload = world.dice.choice(world.workloads)
