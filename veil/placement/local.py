@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from veil.identity import Identity
 from veil.placement.demands import AskedDemands
 from veil.placement.effects import ROUND, Send
-from veil.placement.log.standby import Standby
 from veil.placement.ports import ClusterView, EpochParts, Liveness
 from veil.placement.rules.draws import has_due_form
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import Ranking
+from veil.placement.rules.standby import Standby
 from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
 from veil.placement.silence import SilentMembers
 from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term

@@ -108,7 +108,6 @@ class Participant:
     traits: Traits
     next_epoch: Callable[[], EpochParts | None] = lambda: None
     has_read_chain: Callable[[], bool] = lambda: True
-    has_ledgers: Callable[[], bool] = lambda: True
     chain_stands: Callable[[], bool] = lambda: False
     chain_is_live: Callable[[], bool] = lambda: False
 
@@ -155,7 +154,6 @@ class PlacementService:
             traits=node.traits,
             next_epoch=node.next_epoch,
             has_read_chain=node.has_read_chain,
-            has_ledgers=node.has_ledgers,
             chain_stands=node.chain_stands,
             chain_is_live=node.chain_is_live,
             cut_off=cut_off,

@@ -77,7 +77,7 @@ def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     capabilities = _make_capabilities(core)
     health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
     listeners = make_listeners(core, capabilities, health, words)
-    circles.api = listeners.api
+    circles.channel, circles.api = upkeep.channel, listeners.api
     return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
 
 

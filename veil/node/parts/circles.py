@@ -6,6 +6,7 @@ from enum import StrEnum
 from functools import partial
 
 from veil.api.server import ApiServer
+from veil.node.channel import ChannelSwitch
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.loop import LevelLoop
 from veil.node.peers.viewing import Viewing
@@ -44,6 +45,7 @@ class Circles:
     epochs: EpochKeeper
     placement: PlacementService
     viewing: Viewing
+    channel: ChannelSwitch
     api: ApiServer
     loops: dict[str, LevelLoop]
 

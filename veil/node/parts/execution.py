@@ -55,6 +55,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
     strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
     exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers, lambda: base.lending.share is not None)
     placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
+    placement.local.has_ledgers = lambda: circles.channel.has_ledgers
     draining = Draining(
         placement,
         name=state.viewpoint.name,
@@ -124,6 +125,7 @@ def _placement(
             settings=replace(PRESETS[settings.preset], finality=settings.finality),
             next_epoch=lambda: keys.epochs.next_parts,
             has_read_chain=lambda: state.follower.caught_up,
+            chain_is_live=lambda: state.follower.is_live,
             chain_stands=lambda: state.follower.standstill is not None,
             traits=Traits(
                 priority=settings.priority,

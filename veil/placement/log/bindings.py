@@ -1,6 +1,6 @@
 """A replica is bound to a node by its leaf in the shard's log, or by two of the shard's coordinators signing that leaf.
 
-The second is for clusters with a state channel, on a chain that is slow or stands (:mod:`veil.placement.log.standby`). There a
+The second is for clusters with a state channel, on a chain that is slow or stands (:mod:`veil.placement.rules.standby`). There a
 container starts as soon as a second coordinator has signed, and its leaf is appended later, together with others. The log stays
 the judge: an append that the signers did not know of outranks what they signed.
 
@@ -28,10 +28,10 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
-from veil.placement.log.standby import always_signs
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.standby import always_signs
 from veil.store.organisations import is_among, organisations_for
 from veil.types import ClusterId, ObjectId, PeerId, Shard, Term
 from veil.wire import compatibility

@@ -23,11 +23,11 @@ from veil.errors import Untrusted, WireInvalid
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
-from veil.placement.log.standby import always_signs
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import Anchored, anchored, eligible
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.standby import always_signs
 from veil.types import ClusterId, Digest, Figures, ObjectId, PeerId, RoundId, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import canonical, encode, sha256

@@ -21,8 +21,8 @@ from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.effects import SendStatus
 from veil.placement.log.bindings import SIGNED_TERMS, is_bound, rank_of
 from veil.placement.log.leaves import make_bound
-from veil.placement.log.standby import SETTLE_LEASES
 from veil.placement.rules.ranking import shard_of
+from veil.placement.rules.standby import SETTLE_LEASES
 from veil.placement.winner.renewals import bound_of
 from veil.store.terms import TERM_BLOCKS
 from veil.types import PeerId

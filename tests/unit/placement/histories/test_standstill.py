@@ -10,8 +10,8 @@ from tests.unit.placement.simulator.fencing import FencedWorld
 from tests.unit.placement.simulator.nodes import FIRST_SEED, HISTORIES, Broken, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement import reasons
-from veil.placement.log.standby import SETTLE_LEASES
 from veil.placement.rules.ranking import Ranking
+from veil.placement.rules.standby import SETTLE_LEASES
 from veil.placement.settings import LAN
 from veil.placement.winner.fencing import FENCE_LEASES
 from veil.placement.winner.renewals import bound_of
@@ -64,6 +64,8 @@ def proofs(world):
 
 def scale(world, workload, replicas, within_s=20):
     world.scale(workload, replicas)
+    for node in world.nodes:
+        world.read(node, node.life)
     world.until(lambda: world.all_run_once() and len(world.running()) == len(world.keys), within_s)
 
 
@@ -126,6 +128,18 @@ def test_a_leaf_whose_append_was_caught_by_the_standstill_is_signed_without_anot
     world.until(world.all_run_once, 20)
     assert decisions(world) == before
     switch_on(world, 2)
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("is_live", [True, False])
+def test_a_holder_that_hears_no_node_goes_on_while_its_idle_chain_could_make_a_block(is_live):
+    world = founded()
+    world.nodes[0].core.local.chain_is_live = lambda: is_live
+    world.block_s = 600
+    world.stop(1)
+    world.stop(2)
+    world.pass_s((FENCE_LEASES + 2) * SETTINGS.lease_s)
+    assert bool(world.runs[0]) is is_live
 
 
 def ranks_only_the_founder(node):

@@ -136,6 +136,11 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "Placing": (Cause.IN_PROGRESS, "A placement round is open, or the replica waits for its turn.", WAIT),
     "Appending": (Cause.IN_PROGRESS, "A node has accepted it. The coordinator is writing the placement to the chain.", WAIT),
+    "ChainStands": (
+        Cause.CHAIN_NOT_FINAL,
+        "The chain makes no blocks, and this replica cannot be placed without one for now. The message says why.",
+        "`veil status` names the silent organisation. Ask it to start its machine.",
+    ),
     "Listening": (
         Cause.IN_PROGRESS,
         "A node has not told the new coordinator what it runs, so the coordinator waits for one lease.",
