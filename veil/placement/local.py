@@ -10,7 +10,7 @@ from veil.placement.ports import ClusterView, EpochParts, Liveness
 from veil.placement.rules.draws import has_due_form
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import Ranking
-from veil.placement.rules.standby import Standby
+from veil.placement.rules.standby import SigningTimes
 from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
 from veil.placement.silence import SilentMembers
 from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term
@@ -61,14 +61,14 @@ class Local:
     """True if the view has the newest block, however old that is, and the chain could make another."""
     says_it_has: Callable[[PeerId, ReleaseFeature], bool] = lambda peer, feature: True
     """True if a member says of itself that its release has the feature."""
-    standby: Standby = field(init=False)
+    standby: SigningTimes = field(init=False)
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)
     _committees: dict[Committee, float] = field(init=False, default_factory=dict)
     _record_number: int = field(init=False, default=0)
 
     def __post_init__(self) -> None:
-        self.standby = Standby(self.view, self.clock, self.chain_stands, lease_s=self.settings.lease_s)
+        self.standby = SigningTimes(self.view, self.clock, self.chain_stands, lease_s=self.settings.lease_s)
         self.ranking = Ranking(self.view, self.cluster, lambda: self.standby.stands)
 
     @property

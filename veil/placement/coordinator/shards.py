@@ -53,6 +53,8 @@ class Shards:
         """Shards in which this node is among the first ranks, and the ranks above it."""
         self._gone_since_s: dict[PeerId, float] = {}
         self._looked_s = float("-inf")
+        self._behind_until_s = float("-inf")
+        """Until when this node may not have noticed that others wrote while it was cut off."""
         self._roll = RollCall(local)
 
     def is_acting(self, shard: Shard) -> bool:
@@ -153,7 +155,9 @@ class Shards:
         is_alone = self.local.is_left_alone()
         gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.liveness.gone(peer)}
         self._gone_since_s = {peer: self._gone_since_s.get(peer, now) for peer in gone}
-        has_ledgers = self.local.has_ledgers()
+        if cut_off and self.local.standby.stands and self.local.standby.signs():
+            self._behind_until_s = now + self.local.settings.lease_s / 2
+        has_ledgers = now >= self._behind_until_s and self.local.has_ledgers()
         for shard, watch in self._watches.items():
             acts = has_ledgers and shard in self._above and self._should_act(self._above[shard], now)
             if acts and watch.acting_since_s is None:

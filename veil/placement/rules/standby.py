@@ -19,7 +19,7 @@ def always_signs(view: ClusterView) -> bool:
     return policy.has_channel and not policy.channel_standby
 
 
-class Standby:
+class SigningTimes:
     """Follows the chain's standstills. A node that has just started may have missed one."""
 
     def __init__(self, view: ClusterView, clock: Clock, chain_stands: Callable[[], bool], *, lease_s: float) -> None:

@@ -97,8 +97,9 @@ def test_a_founder_that_is_cut_off_ends_what_the_others_run():
     world.split([2])
     world.stand(noticed_s=NOTICED_S)
     world.until(lambda: not world.runs[2] and world.all_run_once(), (FENCE_LEASES + 1) * SETTINGS.lease_s + 5)
-    world.pass_s(1)
     world.split()
+    world.pass_s(SETTINGS.renew_s)
+    assert not world.nodes[2].core.coordinator.shards.acting(), "it has yet to learn what the others wrote"
     world.ended.clear()
     world.twins.clear()
     switch_on(world, 2)
