@@ -69,9 +69,9 @@ class Office:
         self.node.give(sign_ins=self.sign_ins, authenticators=sources.authenticators, authorizer=authorizer)
         await self.node.start()
         self.node.store.put(a_workload("web"))
-        files = self.endpoint.certificates()
+        files = self.endpoint.tls.ensure()
         port = await self.node.server.listen_tls("127.0.0.1", self._ports[0], server_context(files), self.endpoint.token())
-        self.server, self.authority = self.endpoint.announce(port, files), files.ca_pem
+        self.server, self.authority = self.endpoint.announce(port), files.ca_pem
         self.console = ConsoleListener(
             settings,
             self.endpoint,

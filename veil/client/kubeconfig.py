@@ -120,6 +120,24 @@ def add(path: Path, name: str, config: KubeConfig) -> None:
         raise ConfigInvalid(f"{path} cannot be written: {error.strerror}", hint=f"name another file in {VARIABLE}") from error
 
 
+def follow(path: Path, earlier: KubeConfig, config: KubeConfig) -> None:
+    """Gives a node's entries in a file its present server, CA and token, and keeps all else. Raises ConfigInvalid, OSError.
+
+    The entries are known by the CA and the token of ``earlier``, which no other node has.
+    """
+    from veil.durable import replace_file
+
+    document = _read_or_new(path)
+    before = yaml.safe_dump(document, sort_keys=False)
+    for kind, mark, fields in (("cluster", "certificate-authority-data", _cluster), ("user", "token", _user)):
+        marks = [fields(earlier).get(mark), fields(config).get(mark)]
+        for entry in _entries(document, f"{kind}s"):
+            if isinstance(entry.get(kind), dict) and entry[kind].get(mark, "") in marks:
+                entry[kind].update(fields(config))
+    if (after := yaml.safe_dump(document, sort_keys=False)) != before:
+        replace_file(path, after.encode())
+
+
 def dump(configs: Mapping[str, KubeConfig], current: str) -> str:
     """The text of a kubeconfig with one context for each entry. It contains the tokens: keep the file private."""
     document: dict[str, Any] = {

@@ -3,9 +3,13 @@
 import os
 from pathlib import Path
 
+from msgspec import structs
+
+from veil.config import ENV_FILE, read_env_file
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid
 from veil.founding.invitation import Charter, CheckpointLine, InvitationLine
+from veil.mesh.own_address import own_address
 from veil.wire.codec import Message, decode, encode
 
 FILE = "founding"
@@ -28,9 +32,12 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
 
 
 def read_answers(directory: Path) -> OperatorAnswers | None:
-    """Raises WireInvalid, OSError."""
-    path = directory / FILE
-    return decode(path.read_bytes(), OperatorAnswers) if path.exists() else None
+    """Returns them with the address and the endpoints that `node.env` has now. Raises ConfigInvalid, WireInvalid, OSError."""
+    if not (path := directory / FILE).exists():
+        return None
+    answers = decode(path.read_bytes(), OperatorAnswers)
+    rpc = answers.rpc and (read_env_file(directory / ENV_FILE).get("VEIL_CHAIN_RPC") or answers.rpc)
+    return structs.replace(answers, address=own_address(directory, answers.address), rpc=rpc)
 
 
 def members_answers(directory: Path) -> OperatorAnswers:

@@ -10,13 +10,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Literal
 
-from msgspec import Meta
+from msgspec import Meta, structs
 
 from veil.chain.organisations.requests import JoinKind, JoinTerms
 from veil.chain.transactions.signer import LocalSigner
 from veil.durable import replace_file
 from veil.errors import InvalidInput, WireInvalid
 from veil.members_chain.checkpoint import Checkpoint
+from veil.mesh.own_address import own_address
 from veil.types import Address, Secret
 from veil.wire.codec import Message, decode_one_of, encode, sha256
 from veil.wire.names import LABEL
@@ -107,10 +108,10 @@ def keep_line(directory: Path, line: InvitationLine) -> None:
 
 
 def kept_lines(directory: Path, now_s: float) -> Iterator[InvitationLine]:
-    """Yields the stored lines that still get an answer, and deletes the others. Raises OSError."""
+    """Yields the stored lines that still get an answer, with the present address, and deletes the others. Raises OSError."""
     for path in sorted((directory / FOLDER).glob("0x*")):
         with suppress(InvalidInput, FileNotFoundError):
             if (line := parse_line(path.read_text(errors="replace"))).expiry_s + KEPT_S > now_s:
-                yield line
+                yield structs.replace(line, host=own_address(directory, line.host))
             else:
                 path.unlink()

@@ -12,6 +12,7 @@ from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.members_chain.rules.genesis import Genesis
 from veil.mesh.loopback import listen_host
+from veil.mesh.own_address import own_address
 
 PORT = 4003
 RPC_PORT = 4005
@@ -43,6 +44,8 @@ class ChainFiles:
         self.address = self.root / "address.json"
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
+        self.restored = self.root / "restored"
+        """Exists from a restore until the machine is level with other members. Until then its blocks may be long outdated."""
         self.geth = self.root / "data" / "geth"
         self.drain = self.root / "data" / "drain.json"
         self.free_space = self.root / "data" / "free-space.json"
@@ -76,8 +79,10 @@ class ChainFiles:
             return Genesis.from_bytes(data)
 
     def read_address(self) -> ChainAddress:
+        """Returns the stored ports, with the address that the machine has now."""
         with self._reading(self.address) as data:
-            return msgspec.json.decode(data, type=ChainAddress)
+            stored = msgspec.json.decode(data, type=ChainAddress)
+        return msgspec.structs.replace(stored, host=own_address(self.directory, stored.host))
 
     def read_peers(self) -> dict[str, str]:
         """Returns HOST:PORT of other members, by CometBFT's id of their machines."""

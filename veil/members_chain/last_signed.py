@@ -29,13 +29,15 @@ PATIENCE_S = 15.0
 class ListeningPeriod:
     """Decides when the validator with ``key`` has heard enough.
 
-    ``signed`` is the step in its file. It ``is_alone`` if it knows of no other machine.
+    ``signed`` is the step in its file. It ``is_alone`` if it knows of no other machine. One that ``is_restored`` always
+    waits for another machine: its first blocks name the founder as the only validator.
     """
 
-    def __init__(self, key: bytes, signed: VotingStep, now_s: float, *, is_alone: bool) -> None:
+    def __init__(self, key: bytes, signed: VotingStep, now_s: float, *, is_alone: bool, is_restored: bool = False) -> None:
         self._key = key
         self._signed = signed
-        self._is_alone = is_alone
+        self._is_alone = is_alone and not is_restored
+        self._is_restored = is_restored
         self._began_s = self._moved_s = self._unsure_s = now_s
         self._place = (0, NOTHING)
         self._unsure_height: int | None = None
@@ -63,7 +65,7 @@ class ListeningPeriod:
     def _suffice(self, heard: set[str], state: VotingState, now_s: float) -> bool:
         others = {comet_id(key) for key in state.validators if key != self._key}
         if not others:
-            return bool(heard) or now_s - self._moved_s >= PATIENCE_S
+            return bool(heard) or (now_s - self._moved_s >= PATIENCE_S and not self._is_restored)
         needed = len(others) if now_s - self._began_s < PATIENCE_S else max(1, quorum(len(state.validators)) - 1)
         return len(heard & others) >= needed
 

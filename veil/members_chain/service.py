@@ -59,6 +59,7 @@ class ChainService:
         self._files = ChainFiles(directory)
         self._genesis = self._files.read_genesis()
         self._address = self._files.read_address()
+        self._host = self._address.host
         self._peer = Identity.load(directory / "peer.key").peer_id
         self._signer = signer
         self._pace = pace or BlockPace()
@@ -118,6 +119,7 @@ class ChainService:
         if self._files.validator_key.exists() and not self._may_sign:  # a new key has signed nothing
             await self._listen()
         self._may_sign = True
+        self._files.restored.unlink(missing_ok=True)
         async with self._consensus(signs=True) as application:
             self._may_stop.clear()
             try:
@@ -131,7 +133,8 @@ class ChainService:
         application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
         async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
-            if not self._is_serving:  # only now has geth all blocks again that it had before a crash
+            # Only now has geth all blocks again that it had before a crash.
+            if not self._is_serving and not self._files.restored.exists():
                 self._doubt_old_block(application)
                 await self._geth.serve(self._address.rpc_host, self._address.rpc_port)
                 self._is_serving = True
@@ -168,7 +171,11 @@ class ChainService:
         async with self._consensus(signs=False) as application:
             is_alone = not self._files.read_peers() and {*application.membership.peers} <= {self._peer}
             period = ListeningPeriod(
-                self._files.validator().peer_id, self._move_up(), self._clock.monotonic_s(), is_alone=is_alone
+                self._files.validator().peer_id,
+                self._move_up(),
+                self._clock.monotonic_s(),
+                is_alone=is_alone,
+                is_restored=self._files.restored.exists(),
             )
             while step is None:
                 await asyncio.sleep(LISTEN_S)
@@ -181,6 +188,9 @@ class ChainService:
         while True:
             self._check_room()
             note_free_space(self._files, self._clock.now_s())
+            if (address := self._files.read_address()).host != self._host:
+                self._host = address.host
+                raise _Restart(f"this machine's address is now {address.host}")
             with self._user.acting_on(self._files.consensus(self._genesis)) as home:
                 comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:

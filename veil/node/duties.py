@@ -8,6 +8,7 @@ from veil import memory
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
 from veil.lending.hours import is_within
+from veil.node.access import certificates
 from veil.node.child_logs import LOGS_S, ChildLogs
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
@@ -62,8 +63,6 @@ class Duties:
         if (slots := parts.work.hosting.slots) is not None:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
-        self.server = ""
-        """The API's URL, once it listens."""
 
     @cached_property
     def table(self) -> list[Periodic]:
@@ -89,6 +88,8 @@ class Duties:
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             Periodic("health", self._sync_health, HEALTH_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
+            Periodic("API's certificate", parts.base.endpoint.renew, certificates.LOOK_S),
+            Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.LOOK_S),
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
             once_caught_up("data of deleted claims", self._prune_claims, PRUNE_S),
@@ -245,4 +246,4 @@ class Duties:
         await health.conditions.sync()
         health.events.sync()
         health.readiness.tell()
-        self._parts.base.endpoint.say(self.server, self._parts.listeners.pids())
+        self._parts.base.endpoint.say(self._parts.listeners.pids())

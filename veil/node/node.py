@@ -12,7 +12,6 @@ from contextlib import AsyncExitStack
 from functools import partial
 
 from veil import traces
-from veil.api.access.tls import server_context
 from veil.chain.missing_blocks import MissingBlocks
 from veil.config import NodeSettings
 from veil.errors import ConfigInvalid
@@ -52,7 +51,7 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
             handler.addFilter(duties.figures)
         parts.circles.loops = duties.loops()
         await _join_mesh(parts)
-        duties.server = await _listen(parts)
+        await _listen(parts)
         await _start_work(parts, duties)
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(kept_up(name, work), name=name) for name, work in _tasks(parts, duties)]
@@ -89,18 +88,17 @@ async def _join_mesh(parts: NodeParts) -> None:
         log.warning("no other machine can dial this node: %s", HOW_TO_BE_DIALLED)
 
 
-async def _listen(parts: NodeParts) -> str:
-    """Opens the API's listeners, the ceremony's socket and the console, and returns the API's URL."""
+async def _listen(parts: NodeParts) -> None:
+    """Opens the API's listeners, the ceremony's socket and the console."""
     endpoint, api = parts.base.endpoint, parts.listeners.api
-    certificates = endpoint.certificates()
+    context = endpoint.tls.context()
     parts.health.conditions.begin()
     await api.listen_unix(endpoint.socket)
     await parts.protocols.posts.listen()
     visible = partial(visible_to_controllers, coordinates=parts.work.placement.coordinates, acts=parts.state.acting.acts_on)
     await api.listen_controllers(endpoint.controllers_socket, visible)
-    server = endpoint.announce(await _listen_tls(parts, server_context(certificates)), certificates)
+    endpoint.announce(await _listen_tls(parts, context))
     await parts.listeners.console.open()
-    return server
 
 
 async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:

@@ -52,3 +52,9 @@ def test_the_only_validator_waits_while_it_may_lack_blocks() -> None:
 
 def test_the_file_never_moves_down(tmp_path: Path) -> None:
     assert [move_up(tmp_path / "signed", VotingStep(height, 0)).height for height in (9, 10, 9)] == [9, 10, 10]
+
+
+def test_a_restored_founder_never_takes_itself_for_the_only_validator() -> None:
+    period = ListeningPeriod(KEYS[0], VotingStep(5, 0), 0, is_alone=True, is_restored=True)
+    state = VotingState(VotingStep(9, 0), KEYS[:1], {}, {})
+    assert not any(period.last_step(state, [], 8, second) for second in range(100))

@@ -45,8 +45,10 @@ def settings(directory: Path, **changed: Any) -> NodeSettings:
 def test_token_and_kubeconfig_are_the_owners_alone_and_stay(tmp_path: Path) -> None:
     endpoint = Endpoint(settings(tmp_path))
     token = endpoint.token()
-    url = endpoint.announce(4567, endpoint.certificates())
+    url = endpoint.announce(4567)
     assert url == "https://127.0.0.1:4567"
+    endpoint.say({})
+    assert url in (tmp_path / "endpoint.json").read_text()
     for name in ("token", "kubeconfig", "server.key", "ca.key"):
         assert stat.S_IMODE((tmp_path / "api" / name).stat().st_mode) == 0o600, name
     assert stat.S_IMODE((tmp_path / "api").stat().st_mode) == 0o700
@@ -56,7 +58,7 @@ def test_token_and_kubeconfig_are_the_owners_alone_and_stay(tmp_path: Path) -> N
 def test_the_port_is_kept_over_restarts_unless_one_is_configured(tmp_path: Path) -> None:
     endpoint = Endpoint(settings(tmp_path))
     assert endpoint.wanted_port() == 0
-    endpoint.announce(4567, endpoint.certificates())
+    endpoint.announce(4567)
     assert Endpoint(settings(tmp_path)).wanted_port() == 4567
     assert Endpoint(settings(tmp_path, api_listen="127.0.0.1:6443")).wanted_port() == 6443
     (tmp_path / "api" / "port").write_text("")
@@ -85,8 +87,8 @@ def test_the_kubeconfig_names_where_the_node_is_reached_and_the_certificate_agre
 ) -> None:
     monkeypatch.setattr(endpoint_module, "machine_addresses", lambda: [ip_address("10.77.0.2"), ip_address("10.78.0.2")])
     endpoint = Endpoint(settings(tmp_path, api_listen=listen, api_names=names))
-    certificates = endpoint.certificates()
-    assert endpoint.announce(4567, certificates) == server
+    certificates = endpoint.tls.ensure()
+    assert endpoint.announce(4567) == server
     assert server in (tmp_path / "api" / "kubeconfig").read_text()
     certificate = x509.load_pem_x509_certificate(certificates.certificate.read_bytes())
     said = str(certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
@@ -100,18 +102,18 @@ def test_the_kubeconfig_names_where_the_node_is_reached_and_the_certificate_agre
 def test_a_machine_without_a_network_is_reached_from_itself(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(endpoint_module, "machine_addresses", list)
     endpoint = Endpoint(settings(tmp_path, api_listen="0.0.0.0:6443"))
-    assert endpoint.announce(4567, endpoint.certificates()) == "https://127.0.0.1:4567"
+    assert endpoint.announce(4567) == "https://127.0.0.1:4567"
 
 
 def test_what_runs_is_said_in_a_file_and_a_full_disk_is_no_bug(tmp_path: Path) -> None:
     endpoint = Endpoint(settings(tmp_path))
-    endpoint.say("https://x:1", {"meshd": 7})
+    endpoint.say({"meshd": 7})
     said = tmp_path / "endpoint.json"
-    assert json.loads(said.read_text()) == {"api": "https://x:1", "pids": {"meshd": 7}}
+    assert json.loads(said.read_text()) == {"api": "", "pids": {"meshd": 7}}
     (tmp_path / ".endpoint.json.new").mkdir()
-    endpoint.say("https://x:1", {"meshd": 7})
+    endpoint.say({"meshd": 7})
     with pytest.raises(StorageUnavailable):
-        endpoint.say("https://x:1", {"meshd": 8})
+        endpoint.say({"meshd": 8})
 
 
 # conditions

@@ -45,6 +45,8 @@ def join(
     The command checks the machine, sends a request and prints six words. Read them to the members by telephone, who type them
     into `veil approve`. The command then starts the services. Run it again after an interruption.
     """
+    from msgspec import structs
+
     from veil.cli.founding.machine import NewMachine
     from veil.cli.founding.report import print_report
     from veil.founding.answers import OperatorAnswers, read_answers
@@ -66,6 +68,9 @@ def join(
         raise ConfigInvalid(f"{directory} has founded {answers.charter.cluster}", hint="run `veil found`, or name a new --dir")
     if answers.line.kind == "witness" and lend is not None:
         raise ConfigInvalid("a witness runs no workloads", hint="leave out --lend")
+    if line is not None and line == structs.replace(answers.line, host=line.host):  # the inviter may have moved
+        answers = structs.replace(answers, line=line)
+    assert answers.line is not None
     given = {
         "INVITATION": (line, answers.line),
         "--address": (address and ask_address(address), answers.address),

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 PERCENT = click.IntRange(1, 100)
 
+_SETTINGS = {"--address": "VEIL_LIBP2P_ANNOUNCE", "--rpc": "VEIL_CHAIN_RPC"}
+
 directory_option = click.option(
     "--dir",
     "directory",
@@ -71,6 +73,9 @@ def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]
     """Raises ConfigInvalid if an option, given as its new and its stored value, differs from the first run."""
     for option, (given, stored) in answers.items():
         if given is not None and given != stored:
+            if option in _SETTINGS and stored and (path := directory / "node.env").exists():
+                hint = f"change {_SETTINGS[option]} there, and restart the node (docs/how-to/look-after-a-node.md#move-it)"
+                raise ConfigInvalid(f"{path} has another {option}", hint=hint)
             raise ConfigInvalid(
                 f"{directory} was begun with another {option}",
                 hint=f"leave out {option} to go on. To start over, see docs/how-to/found-a-cluster.md",

@@ -5,12 +5,11 @@ import ssl
 from collections.abc import Callable
 
 from veil.access.log import AccessLog
-from veil.api.access.tls import server_context
 from veil.config import NodeSettings
 from veil.console.server import Console
 from veil.console.signing_texts import SigningTexts
-from veil.errors import ConfigInvalid
 from veil.node.access.account_sockets import GuestAccounts
+from veil.node.access.certificates import ConsoleCertificate
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
 from veil.signin.sign_ins import SignIns
@@ -46,6 +45,7 @@ class ConsoleListener:
         self._clock = clock
         self._random = random
         self._console: Console | None = None
+        self._certificate: ConsoleCertificate | None = None
 
     async def open(self) -> str:
         """Begins to listen, and returns the console's address; empty where the operator wants none. Raises ConfigInvalid."""
@@ -73,16 +73,13 @@ class ConsoleListener:
         if self._console is not None:
             await self._console.close()
 
+    async def reload_certificate(self) -> None:
+        """Raises ConfigInvalid, and keeps the last certificate then."""
+        if self._certificate is not None:
+            self._certificate.reload()
+
     def _context(self) -> ssl.SSLContext:
-        path = self._settings.console_certificate
-        if path is None:
-            return server_context(self._endpoint.certificates())
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.minimum_version = ssl.TLSVersion.TLSv1_2
-        try:
-            context.load_cert_chain(path)
-        except (OSError, ssl.SSLError) as error:
-            raise ConfigInvalid(
-                f"VEIL_CONSOLE_CERTIFICATE: {path}: {error}", hint="use a PEM file with the certificate, its chain and the key"
-            ) from error
-        return context
+        if self._settings.console_certificate is None:
+            return self._endpoint.tls.context()
+        self._certificate = ConsoleCertificate(self._settings.console_certificate)
+        return self._certificate.context

@@ -1,16 +1,22 @@
 """Keeps the files by which clients reach the node's API: TLS and a token for people and tools, sockets for this machine."""
 
 import json
+import logging
 import re
+from contextlib import suppress
 
 from veil.api.access.authentication import ensure_token
-from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.client.kubeconfig import KubeConfig, write
+from veil.client import kubeconfig
+from veil.client.kubeconfig import KubeConfig
 from veil.config import NodeSettings
-from veil.durable import ORDINARY_MODE, replacing
+from veil.durable import ORDINARY_MODE, replace_file, replacing
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.mesh.interfaces import machine_addresses
-from veil.types import Secret, SystemClock
+from veil.mesh.own_address import hosts_in
+from veil.node.access.certificates import OwnCertificates
+from veil.types import Clock, Secret, SystemClock
+
+log = logging.getLogger(__name__)
 
 EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - what is looked for, not listened on
 
@@ -18,12 +24,13 @@ EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - what is looked for, not listened 
 class Endpoint:
     """Knows the paths and secrets of one node's API below its directory."""
 
-    def __init__(self, settings: NodeSettings) -> None:
+    def __init__(self, settings: NodeSettings, clock: Clock | None = None) -> None:
         self.directory = settings.directory / "api"
         self.directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         self.host, _, port = settings.api_listen.rpartition(":")
         self._names = settings.api_names
-        self._console_names = self.names(settings.console_listen[0]) if settings.console_listen else []
+        self._announced = hosts_in(settings.announce)
+        self._console = settings.console_listen
         if not self.host or not re.fullmatch(r"[0-9]{1,5}", port):
             raise ConfigInvalid(f"VEIL_API_LISTEN: {settings.api_listen!r} is not host:port", hint="for example 127.0.0.1:6443")
         self.host = self.host.strip("[]")
@@ -34,11 +41,15 @@ class Endpoint:
         self._said = settings.directory / "endpoint.json"
         self._port_file = self.directory / "port"
         self._last_said = ""
+        self._config: KubeConfig | None = None
+        self._bound_port = 0
+        self.tls = OwnCertificates(self.directory, self._certified_names, clock or SystemClock())
 
     def wanted_port(self) -> int:
         """Returns the configured port, else the one of the last start, so that kubeconfigs stay right over restarts."""
-        if self.port:
-            return self.port
+        return self.port or self._last_port()
+
+    def _last_port(self) -> int:
         try:
             return int(self._port_file.read_text())
         except (OSError, ValueError):
@@ -48,29 +59,54 @@ class Endpoint:
         """Returns the bearer token, which is made at the first start."""
         return ensure_token(self.directory / "token")
 
-    def certificates(self) -> ApiCertificates:
-        """Returns the node's own CA and its certificate, which is the console's too."""
-        return ensure_certificates(self.directory, [*self.names(self.host), *self._console_names, "localhost"], SystemClock())
+    def _certified_names(self) -> list[str]:
+        """The certificate is the console's too."""
+        return [*self.names(self.host), *(self.names(self._console[0]) if self._console else ()), "localhost"]
 
     def names(self, host: str) -> list[str]:
-        """Returns the names that others may call this node by where it listens at ``host``: those that were set, then ``host``,
-        or all of the machine's addresses if that is a wildcard.
-        """
-        here = [str(one) for one in machine_addresses()] if host in EVERYWHERE else [host]
-        return [*self._names, *here] or ["127.0.0.1"]
+        """Returns the names that others may call this node by where it listens at ``host``: those that were set, then ``host``.
 
-    def announce(self, port: int, certificates: ApiCertificates) -> str:
-        """Writes the port and the kubeconfig, and returns the URL."""
+        A wildcard stands for the machine's addresses, an announced one first, and then for what else the node announces.
+        """
+        if host not in EVERYWHERE:
+            return [*self._names, host]
+        here = sorted(map(str, machine_addresses()), key=lambda address: address not in self._announced)
+        return list(dict.fromkeys([*self._names, *(here or ["127.0.0.1"]), *self._announced]))
+
+    def announce(self, port: int) -> str:
+        """Writes the port and the kubeconfigs where they differ, and returns the URL."""
         host = self.names(self.host)[0]
         server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
-        self._port_file.write_text(str(port))
-        config = KubeConfig(server=server, ca_pem=certificates.ca_pem, token=self.token(), context=self.name)
-        write(self.directory / "kubeconfig", {self.name: config}, self.name)
+        token = self._config.token if self._config else self.token()  # the API reads its file only at a start
+        config = KubeConfig(server=server, ca_pem=self.tls.ensure().ca_pem, token=token, context=self.name)
+        if config != self._config:
+            if port != self._last_port():
+                replace_file(self._port_file, str(port).encode())
+            self._write_kubeconfigs(config)
+        self._config, self._bound_port = config, port
         return server
 
-    def say(self, server: str, pids: dict[str, int]) -> None:
+    def _write_kubeconfigs(self, config: KubeConfig) -> None:
+        """The node's own comes last, because it says which entries of the operator's file are this node's."""
+        own, earlier = self.directory / "kubeconfig", None
+        with suppress(ConfigInvalid):
+            earlier = kubeconfig.load(own)
+        try:
+            kubeconfig.follow(self.directory.with_name("kubeconfig"), earlier or config, config)
+        except ConfigInvalid as error:
+            log.warning("%s: use %s instead", error.message, own)
+        if earlier != config:
+            kubeconfig.write(own, {self.name: config}, self.name)
+
+    async def renew(self) -> None:
+        """Keeps the certificates and the kubeconfigs right while the API listens. Raises ConfigInvalid, OSError."""
+        if self._config is not None:
+            await self.tls.renew()
+            self.announce(self._bound_port)
+
+    def say(self, pids: dict[str, int]) -> None:
         """Writes the file that `veil dev status` and service managers read. Raises StorageUnavailable."""
-        text = json.dumps({"api": server, "pids": pids}) + "\n"
+        text = json.dumps({"api": self._config.server if self._config else "", "pids": pids}) + "\n"
         if text == self._last_said:
             return
         try:

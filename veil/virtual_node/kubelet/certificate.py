@@ -31,6 +31,9 @@ RENEW_AFTER = 2 / 3
 
 RETRY_S = 60.0
 
+NO_END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
+"""The end of the self-signed certificate, which stays if the cluster signs none (RFC 5280, 4.1.2.5)."""
+
 
 class ServingCertificate:
     """Keeps the newest certificate in ``context``. Its key lasts as long as this process."""
@@ -83,7 +86,7 @@ class ServingCertificate:
     def _self_signed(self) -> bytes:
         now = datetime.fromtimestamp(self._clock.now_s(), UTC)
         builder = x509.CertificateBuilder(self._subject, self._subject, self._key.public_key(), x509.random_serial_number())
-        builder = builder.not_valid_before(now - timedelta(hours=1)).not_valid_after(now + timedelta(days=365))
+        builder = builder.not_valid_before(now - timedelta(hours=1)).not_valid_after(NO_END)
         return builder.add_extension(self._names, critical=False).sign(self._key, SHA256()).public_bytes(Encoding.PEM)
 
     def _use(self, chain: bytes) -> None:

@@ -44,7 +44,7 @@ class Scene:
             clock=self.clock,
             random=SystemRandom(),
         )
-        self.trusted = ssl.create_default_context(cadata=self.endpoint.certificates().ca_pem)
+        self.trusted = ssl.create_default_context(cadata=self.endpoint.tls.ensure().ca_pem)
 
     def grant(self, rights: Right) -> None:
         self.world.write(lambda writer: writer.put_rights(SPACE, OPERATOR, Address(VIEWER.address), int(rights)))
