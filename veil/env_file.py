@@ -7,7 +7,7 @@ No message repeats a line that is not understood: it may be a key that was paste
 import codecs
 import difflib
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -49,8 +49,13 @@ class EnvFile:
 
 def read(path: Path, known: Collection[str]) -> EnvFile:
     """Returns what ``path`` says, if it exists. ``known`` names all settings. Raises ConfigInvalid if it is unreadable."""
+    return parse(_text(path), path, known)
+
+
+def parse(text: str, path: Path, known: Collection[str]) -> EnvFile:
+    """Returns what ``text`` says. Its sentences name ``path``."""
     found, above = EnvFile(), ""
-    for number, raw in enumerate(_text(path).splitlines(), 1):
+    for number, raw in enumerate(text.splitlines(), 1):
         line, place = raw.replace("\ufeff", "").strip(), f"{path}:{number}"
         if not line or line.startswith("#"):
             above = name[1] if (name := _COMMENTED_OUT.match(line)) else above
@@ -71,12 +76,29 @@ def meant(word: str, known: Collection[str]) -> str:
     return names[near[0]] if near else ""
 
 
+def with_values(text: str, values: Mapping[str, str]) -> str:
+    """Returns a file's ``text`` with these settings changed or added, and all other lines as they are."""
+    lines, missing = [], dict(values)
+    for line in text.replace("\ufeff", "").splitlines():
+        assignment = _ASSIGNMENT.fullmatch(line.strip())
+        if assignment is None or (name := assignment["name"]) not in values:
+            lines.append(line)
+        elif name in missing:
+            lines.append(f"{name}={missing.pop(name)}")
+    return "\n".join([*lines, *(f"{name}={value}" for name, value in sorted(missing.items())), ""])
+
+
+def decoded(content: bytes) -> str:
+    """Raises UnicodeDecodeError."""
+    return content.decode("utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8")
+
+
 def _text(path: Path) -> str:
     if not path.exists() and not path.is_symlink():
         return ""
     try:
         content = path.read_bytes()
-        text = content.decode("utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8")
+        text = decoded(content)
     except OSError as error:
         raise ConfigInvalid(f"{path}: {error.strerror}", hint="make it a file that the node's user may read") from error
     except UnicodeDecodeError as error:

@@ -215,7 +215,8 @@ class Duties:
         await self._parts.upkeep.claim_places.sync()
 
     async def _prune_claims(self) -> None:
-        await self._parts.work.hosting.keep_claims(kept_data(self._parts.state.projection))
+        place = place_of(self._parts.base.identity.peer_id)
+        await self._parts.work.hosting.keep_claims(kept_data(self._parts.state.projection, place))
 
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs

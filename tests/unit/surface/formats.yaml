@@ -44,6 +44,9 @@ files:
   - { name: lending.json, since: "0.9.0" }
   # JSON with the tag guest-book/1: stays, deadlines and a forced drain; what cannot be read begins again
   - { name: guest-book.json, since: "0.9.0" }
+  # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/node_backup/contents.py saves.
+  # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
+  - { name: what veil node backup writes, version: 1, since: "0.9.0" }
   # Ed25519: 64 hexadecimal digits
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal

@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from veil.agent.volumes.guest_disk import is_lent
@@ -28,11 +28,13 @@ class KeptData:
     """The folders that stay."""
     expired: frozenset[str] = frozenset()
     """The directories of claims that were deleted more than HELD_S ago."""
+    here: frozenset[str] = frozenset()
+    """The directories of the claims that are bound to this node."""
 
     def besides(self, used: Iterable[Path]) -> "KeptData":
         """Returns this with the directories that Instances have, whatever has become of their claims."""
         paths = {f"{one.parent.name}/{one.name}" for one in used}
-        return KeptData(homes=self.homes | {path.partition("/")[0] for path in paths}, expired=self.expired - paths)
+        return replace(self, homes=self.homes | {path.partition("/")[0] for path in paths}, expired=self.expired - paths)
 
 
 class DataDirectories:
@@ -48,6 +50,7 @@ class DataDirectories:
 
     def sync(self, kept: KeptData) -> None:
         """Removes the expired directories. Marks, and later removes, the folders that do not stay. Raises OSError."""
+        self._made.complete(kept.here)
         for path in (path for path in kept.expired if (self._root / path).is_dir()):
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)

@@ -18,6 +18,9 @@ log = logging.getLogger(__name__)
 DISK_MARK = ".disk"
 """This file among the claims shows that their disk is there."""
 
+RESTORED_MARK = ".restored"
+"""This file among the records shows that they are from a backup, and lack the claims that were made after it."""
+
 NO_DISK = "the disk with this node's claims is missing"
 NO_DIRECTORY = "its claim's directory is missing on this node"
 HINT = "ask the node's operator to mount the disk, or see docs/how-to/keep-data.md#if-the-disk-is-missing"
@@ -35,6 +38,15 @@ class MadeClaims:
         """Records the directories that a release before 0.8.0, a restore or the operator has made."""
         for directory in self._present():
             self._keep(directory)
+
+    def complete(self, paths: Collection[str]) -> None:
+        """After a restore, records the directories that the chain places here. A node that had none needs no disk."""
+        if (mark := self._records / RESTORED_MARK).exists():
+            for path in paths:
+                make_folder(self._records / path)
+            mark.unlink()
+            if not any(self._records.iterdir()):
+                self._records.rmdir()
 
     def provide(self, directory: Path, *, was_used: bool = False) -> None:
         """Makes the directory if its claim is new. Raises NotFound if it is missing.
@@ -57,7 +69,8 @@ class MadeClaims:
     def is_missing(self, directory: Path) -> bool:
         """True if the directory is not there, and may have data."""
         is_unmounted = directory.parent.is_symlink() and not os.path.exists(directory.parent)
-        return is_unmounted or (not directory.is_dir() and (self._record(directory).exists() or self.lacks_disk()))
+        may_have_existed = self._record(directory).exists() or (self._records / RESTORED_MARK).exists()
+        return is_unmounted or (not directory.is_dir() and (may_have_existed or self.lacks_disk()))
 
     def require_disk(self) -> None:
         """Raises NotFound while the disk is missing."""

@@ -6,7 +6,7 @@ import shutil
 import socket
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -31,7 +31,7 @@ from veil.cli.registry.values import ether
 from veil.client import kubeconfig
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, NODES
-from veil.config import ENV_FILE, load_settings, read_env_file, settings_by_variable
+from veil.config import ENV_FILE, NodeSettings, load_settings, read_env_file, settings_by_variable
 from veil.dev.steps import Steps
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
@@ -51,6 +51,7 @@ from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_progra
 from veil.members_chain.status import chain_status
 from veil.mesh.loopback import is_dev_machine, listen_host
 from veil.node.epochs.consent_files import ConsentFiles
+from veil.node_backup.restoring import is_half_restored
 from veil.types import Address
 from veil.wire.objects import namespace_id
 
@@ -93,11 +94,10 @@ class NewMachine:
 
     async def prepare(self) -> None:
         """Checks the machine, installs what it lacks, and only then stores the answers."""
+        if is_half_restored(self.directory):
+            raise Conflict(f"a restore into {self.directory} was interrupted", hint="run `veil node restore FILE` again")
         self._recall_environment()
-        with self.steps.step("this machine has what a member needs"):
-            self._services.check(with_chain=not self.answers.rpc)
-            if lacks := list(self._lacks()):
-                raise ConfigInvalid("\n".join(lacks), hint="mend that, and run the command again")
+        self._require("this machine has what a member needs", self._lacks())
         if self.kind is JoinKind.ORGANISATION and installed.missing():
             install_evaluator()
         if self.answers.line and self.answers.line.processor and not self.answers.organisation:
@@ -111,6 +111,18 @@ class NewMachine:
         write_answers(self.directory, self.answers)
         self.directory.chmod(0o700)
 
+    def check_restore(self, values: dict[str, str]) -> None:
+        """Checks the machine for a backup with these settings. A witness has none."""
+        values = self._settings("http://127.0.0.1", NOWHERE, 0) if self.kind is JoinKind.WITNESS else values
+        lacks = [*self._taken_ports(), *self._lacks_for(load_settings(self.directory, values))]
+        self._require("this machine can take the backup", lacks)
+
+    def _require(self, what: str, lacks: Iterable[str]) -> None:
+        with self.steps.step(what):
+            self._services.check(with_chain=not self.answers.rpc)
+            if text := "\n".join(lacks):
+                raise ConfigInvalid(text, hint="mend that, and run the command again")
+
     def _recall_environment(self) -> None:
         """Gives this run the settings of the earlier ones, until `node.env` has them."""
         names = {FOLDERS, *(() if (self.directory / ENV_FILE).exists() else settings_by_variable())}
@@ -122,22 +134,30 @@ class NewMachine:
         if not (self.directory / FILE).exists():
             if any(not path.name.startswith(_THERE_BEFORE) for path in self.directory.glob("*")):
                 yield f"{self.directory} is not empty: name a new --dir"
-            host = listen_host(self.answers.address)
-            yield from (f"another program listens on port {port}" for port in self._ports() if _is_taken(host, port))
-        nearest = next(path for path in (self.directory, *self.directory.parents) if path.exists())
-        if not os.access(nearest, os.W_OK):
+            yield from self._taken_ports()
+        if not os.access(nearest := self._nearest_folder(), os.W_OK):
             yield f"you may not write in {nearest}: run this as root"
         yield from self._ignored_settings()
         if self.answers.organisation:
             return
-        if shutil.disk_usage(nearest).free < DISK_MIN_GIB << 30:
-            yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
         settings = load_settings(self.directory, self._settings(self.answers.rpc or "http://127.0.0.1", NOWHERE, 0))
-        yield from _address_faults(self.answers.address)
         if settings.operator_keystore:
             yield "VEIL_OPERATOR_KEYSTORE is set, and this command makes an account of its own: unset it"
         if self.answers.share_percent not in (100, round(100 * settings.capacity_share)):
             yield "--share differs from VEIL_CAPACITY_SHARE: give only one"
+        yield from self._lacks_for(settings)
+
+    def _nearest_folder(self) -> Path:
+        return next(path for path in (self.directory, *self.directory.parents) if path.exists())
+
+    def _taken_ports(self) -> list[str]:
+        host = listen_host(self.answers.address)
+        return [f"another program listens on port {port}" for port in self._ports() if _is_taken(host, port)]
+
+    def _lacks_for(self, settings: NodeSettings) -> Iterator[str]:
+        if shutil.disk_usage(nearest := self._nearest_folder()).free < DISK_MIN_GIB << 30:
+            yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
+        yield from _address_faults(self.answers.address)
         if not self.answers.rpc and missing_programs() and not shutil.which("go"):
             yield f"Go is missing, and it builds the chain's programs: {GO_HINT}"
         if settings.runtime == "kubernetes":
@@ -189,6 +209,8 @@ class NewMachine:
             status = await chain_status(self.directory)
             if not await self._has_invited_block() or status.catching_up or status.is_stopped:
                 return f"at block {status.height}, connected to {status.peers} members on port {files.PORT}"
+            if files.ChainFiles(self.directory).restored.exists():
+                return f"at block {status.height}, until the other validators have said what this one has signed"
             await ask_chain(files.ChainFiles(self.directory).read_address().rpc_url, "eth_chainId")
             return ""
 

@@ -75,7 +75,7 @@ def init(
         **_settings_in(registry),
         "VEIL_NODE_NAME": name or _machine_name(),
         **({"VEIL_OPERATOR_KEYSTORE": str(keystore)} if keystore else {}),
-        **_addresses(address),
+        **address_settings(address),
     }
     _check_name(name)
     _refuse_ignored(directory, values, registry)
@@ -114,7 +114,7 @@ def first_settings(address: str | None) -> dict[str, str]:
         "VEIL_POD_NETWORK": str(USUAL_POD_NETWORK),
         "VEIL_SERVICES_LISTEN": f"{listen_host(address or '')}:{SERVICES_PORT}",
         "VEIL_STRANGERS_AS_ROOT": "no",
-        **_addresses(address),
+        **address_settings(address),
     }
 
 
@@ -200,7 +200,7 @@ def _refuse_ignored(directory: Path, values: dict[str, str], registry: Path | No
             )
 
 
-def _addresses(address: str | None) -> dict[str, str]:
+def address_settings(address: str | None) -> dict[str, str]:
     """Returns where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.mesh.addresses import parse_place

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import parse_duration
+from veil.cli.founding.backup import backup
+from veil.cli.founding.restore import restore
 from veil.cli.groups import CommandGroup
 from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
@@ -51,6 +53,8 @@ def node() -> None:
 
 for command in (init, cordon, uncordon, drain, evict, exposure, mark_down, node_key, reassign, set_operator, set_payee):
     node.add_command(command)
+node.add_command(backup)
+node.add_command(restore)
 node.add_old_name("operator", set_operator)
 node.add_old_name("payee", set_payee)
 

@@ -139,11 +139,14 @@ def _holder(rivals: Collection[ReplicaKey], going_on: Collection[ReplicaKey], no
     return min(statuses, key=lambda key: (said := statuses[key]) is not None and said.reason == WAITING_FOR_CLAIM)
 
 
-def kept_data(projection: Projection) -> KeptData:
-    """Returns which data the chain wants nodes to keep."""
+def kept_data(projection: Projection, place: str = "") -> KeptData:
+    """Returns which data the chain wants nodes to keep, and which of it is at ``place``."""
     workloads, claims = (filter(None, map(envelope_of, projection.objects(kind))) for kind in (KINDS["Workload"], _CLAIM))
     deleted = list(deleted_claims(projection))
-    named = {_path(one, projection) for one in (*claims, *(one.envelope for one in deleted if one.is_held))}
+    wanted = [*claims, *(one.envelope for one in deleted if one.is_held)]
+    named = {_path(claim, projection) for claim in wanted}
+    here = {_path(claim, projection) for claim in wanted if place and same_place(claim.steering.place(0), place)}
     homes = {home_name(one.object_id, one.uid.hex(), projection.life(one.object_id).line) for one in workloads}
     homes |= {path.partition("/")[0] for path in named}
-    return KeptData(homes=frozenset(homes), expired=frozenset(_path(one.envelope, projection) for one in deleted) - named)
+    expired = frozenset(_path(one.envelope, projection) for one in deleted) - named
+    return KeptData(homes=frozenset(homes), expired=expired, here=frozenset(here))

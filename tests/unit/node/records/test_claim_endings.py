@@ -22,6 +22,7 @@ from veil.types import Address, Obj
 from veil.wire import compatibility
 from veil.wire.compatibility import Release
 from veil.wire.objects import KINDS, object_id
+from veil.wire.steering import place_of
 
 pytestmark = pytest.mark.looptime
 
@@ -125,6 +126,8 @@ async def test_a_claim_comes_back_as_it_was_without_a_manifest(home: Home) -> No
     await pass_time(home, HELD_S)
     kept = kept_data(home.world.nodes[1].projection)
     assert (kept.expired, before[0].partition("/")[0] in kept.homes) == (frozenset(), True)
+    placed = [kept_data(node.projection, place_of(node.identity.peer_id)).here for node in home.world.nodes]
+    assert [paths for paths in placed if paths] == [{before[0]}]
     await home.apply(statefulset())
     assert await home.start("db") == before
 

@@ -1,0 +1,76 @@
+"""Implements `veil node backup`."""
+
+import os
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.examples import examples
+from veil.cli.founding.questions import directory_option
+from veil.cli.founding.running import file_errors
+from veil.cli.output import print_warning
+from veil.durable import replacing, sync_folder
+from veil.errors import ConfigInvalid, Conflict, InvalidInput
+
+if TYPE_CHECKING:
+    from veil.node_backup.archive import NodeBackup
+
+
+@click.command(short_help="save the node in one file", epilog=examples({"back up this machine": "veil node backup node.backup"}))
+@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
+@directory_option
+@file_errors()
+def backup(file: str, directory: Path) -> None:
+    """Save the node's keys, settings, kubeconfigs, roles, consents, approvals, lending terms and usage in FILE.
+
+    The node may be running. FILE is not encrypted, and only its owner can read it; - is the standard output. It replaces only an
+    earlier backup of this node. It has no data of claims: `veil backup` saves that.
+    """
+    from veil.node_backup.saving import make_backup
+
+    saved, warnings = make_backup(directory, time.time())
+    if file != "-":
+        _check_target(path := Path(file).expanduser().resolve(), directory, saved)
+        _write(path, saved.to_bytes())
+        click.echo(f"{directory} is saved in {file}")
+    elif sys.stdout.isatty():
+        raise ConfigInvalid("a backup is not for a terminal", hint="name a file, or use a pipe")
+    else:
+        click.echo(saved.to_bytes(), nl=False)
+    for warning in warnings:
+        print_warning(warning)
+    click.echo("it has the node's keys: keep it secret, on another machine", err=True)
+    click.echo("it has no data of claims, neither yours nor guests' (docs/how-to/look-after-a-node.md#back-it-up)", err=True)
+
+
+def _check_target(path: Path, directory: Path, saved: "NodeBackup") -> None:
+    from veil.node_backup.archive import NodeBackup
+
+    if path.is_relative_to(directory.resolve()):
+        raise ConfigInvalid(f"{path} would be lost with the node", hint=f"name a file outside {directory}")
+    if not path.parent.is_dir():
+        raise ConfigInvalid(f"there is no folder {path.parent}", hint="make it, or name another file")
+    if not path.exists():
+        return
+    if path.is_file():
+        with suppress(InvalidInput):
+            if not (old := path.read_bytes()) or NodeBackup.from_bytes(old).entries["peer.key"] == saved.entries["peer.key"]:
+                return
+    raise Conflict(f"{path} exists, and is no backup of this node", hint="name another file")
+
+
+def _write(path: Path, content: bytes) -> None:
+    """The draft has a random name, because other users may write in that folder."""
+    draft = path.with_name(f".{path.name}.{os.urandom(8).hex()}")
+    try:
+        with replacing(path, draft=draft) as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+    finally:
+        draft.unlink(missing_ok=True)
+    sync_folder(path.parent)

@@ -1,0 +1,33 @@
+"""Implements `veil node restore`."""
+
+from pathlib import Path
+from typing import BinaryIO
+
+import click
+
+from veil.cli.examples import examples
+from veil.cli.founding.questions import ask_address, directory_option
+from veil.cli.founding.running import file_errors, run_interruptibly
+
+
+@click.command(
+    short_help="make this machine the node of a backup",
+    epilog=examples({"replace a lost machine": "veil node restore node.backup --address veil2.clinic.example"}),
+)
+@click.argument("file", type=click.File("rb"))
+@click.option("--address", help="the IP address or name at which other members reach this machine (default: the backup's)")
+@click.option("--peer", "peers", metavar="PEER@HOST", multiple=True, help="a member from which to fetch the members' chain")
+@click.option("--no-systemd", is_flag=True, help="start plain processes instead of services")
+@directory_option
+@file_errors()
+def restore(file: BinaryIO, address: str | None, peers: tuple[str, ...], no_systemd: bool, directory: Path) -> None:
+    """Make this machine the node that `veil node backup` saved in FILE; - is the standard input. The old machine must stay off.
+
+    The command checks the file and the machine, stores the node's files, and starts the services of a founded cluster. Settings
+    in the environment replace those of the backup. Run it again after an interruption. It restores no data of claims.
+    """
+    from veil.cli.founding.restored_machine import RestoredMachine
+    from veil.node_backup.archive import NodeBackup
+
+    machine = RestoredMachine(directory, NodeBackup.from_bytes(file.read()), None if address is None else ask_address(address))
+    run_interruptibly(machine.restore(peers, no_systemd=no_systemd))

@@ -1,0 +1,152 @@
+"""Takes a machine from a backup to running services. It stores nothing until all checks have passed."""
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import click
+import msgspec
+from msgspec import structs
+
+from veil import env_file
+from veil.cli.founding.machine import NewMachine
+from veil.cli.nodes.init import address_settings
+from veil.cli.output import print_warning
+from veil.config import ENV_FILE, load_settings, settings_by_variable
+from veil.errors import ConfigInvalid, Conflict
+from veil.founding.answers import FILE, OperatorAnswers, members_answers
+from veil.identity import Identity, parse_peer_id
+from veil.members_chain.files import PORT, ChainAddress, ChainFiles
+from veil.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id, with_port
+from veil.members_chain.programs.install import FOLDERS
+from veil.mesh.addresses import parse_place
+from veil.mesh.own_address import SETTING, hosts_in
+from veil.node_backup.archive import NodeBackup
+from veil.node_backup.old_machine import still_runs
+from veil.node_backup.relocating import at_address, in_directory
+from veil.node_backup.restoring import RestoredDirectory
+from veil.node_backup.saving import named_files
+from veil.types import Secret, rfc3339
+from veil.wire.codec import decode, encode
+
+_CHAIN_ADDRESS, _CHAIN_PEERS = "chain/address.json", "chain/peers.json"
+_PEER_HINT = "give --peer PEER@HOST. On another member, `veil get nodes -o yaml` shows both"
+
+
+class RestoredMachine:
+    """Restores ``backup`` at ``address``, or else at its own. Methods raise VeilError and OSError."""
+
+    def __init__(self, directory: Path, backup: NodeBackup, address: str | None) -> None:
+        self._directory = directory
+        self._head = backup.head
+        self._target = RestoredDirectory(directory, backup)
+        self._entries = dict(backup.entries)
+        self._text = env_file.decoded(self._entries.get(ENV_FILE) or b"")
+        self._saved = env_file.parse(self._text, Path(ENV_FILE), ()).values
+        self._old_address = _announced(self._saved)
+        self._place = None if address is None else parse_place(address_settings(address)[SETTING])
+        self._settings = in_directory(self._saved, backup.head.directory, str(directory))
+        if self._place is not None:
+            self._settings = at_address(self._settings, self._old_address, self._place)
+        self._settings |= {name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys() - {"VEIL_DIR"}}
+        self._address = _announced(self._settings)
+
+    async def restore(self, peers: Sequence[str], *, no_systemd: bool) -> None:
+        """``peers`` are members as PEER@HOST, besides those that the backup knows."""
+        members = dict(map(_parse_member, peers))
+        if members and _CHAIN_PEERS not in self._entries:
+            raise ConfigInvalid("this node has no members' chain", hint="leave out --peer")
+        if self._place is not None and self._place.host != self._address:
+            raise ConfigInvalid(f"--address differs from {SETTING} in the environment", hint="give only one")
+        if not self._target.has_files:
+            await self._store(members, no_systemd=no_systemd)
+        elif members:
+            chain = ChainFiles(self._directory)
+            chain.write_peers(chain.read_peers() | members)
+        for warning in self._warnings():
+            print_warning(warning)
+        if FILE in self._entries:
+            await self._start(no_systemd=no_systemd)
+        else:
+            click.echo(
+                f"next: start its service (docs/how-to/run-a-node.md), or `veil node run --dir {self._directory}`", err=True
+            )
+        self._target.finish()
+        click.echo(f"{self._directory} is restored from the backup of {rfc3339(self._head.made_s)}")
+
+    async def _store(self, members: dict[str, str], *, no_systemd: bool) -> None:
+        self._target.require_unused()
+        if _CHAIN_PEERS in self._entries:
+            self._adapt_chain(members)
+        if ENV_FILE in self._entries:
+            self._adapt_settings()
+        identity = Identity(Secret(bytes.fromhex((self._entries["peer.key"] or b"").decode())))
+        if await still_runs(self._saved, identity.peer_id):
+            hint = "switch that machine off for good: two machines with one key can sign a block twice"
+            raise Conflict(f"this node still runs at {self._old_address}", hint=hint)
+        if FILE in self._entries:
+            NewMachine(self._directory, self._adapt_answers(), no_systemd=no_systemd).check_restore(self._settings)
+        self._target.store(self._entries)
+
+    def _adapt_chain(self, members: dict[str, str]) -> None:
+        known = msgspec.json.decode(self._entries[_CHAIN_PEERS] or b"", type=dict[str, str]) | members
+        if not known:
+            raise ConfigInvalid("the backup knows no other member, from which to fetch the chain", hint=_PEER_HINT)
+        stored = msgspec.json.decode(self._entries[_CHAIN_ADDRESS] or b"", type=ChainAddress)
+        self._address = self._address or stored.host
+        for name, value in ((_CHAIN_PEERS, known), (_CHAIN_ADDRESS, structs.replace(stored, host=self._address))):
+            self._entries[name] = msgspec.json.format(msgspec.json.encode(value))
+
+    def _adapt_settings(self) -> None:
+        for setting, path in named_files(self._settings):
+            if not path.exists() and os.path.relpath(path, self._directory) not in self._entries:
+                hint = f"copy it there, or give another {setting} in the environment"
+                raise ConfigInvalid(f"{setting} names {path}, which neither this machine nor the backup has", hint=hint)
+        if changes := dict(self._settings.items() - self._saved.items()):
+            load_settings(self._directory, self._settings)
+            self._entries[ENV_FILE] = env_file.with_values(self._text, changes).encode()
+
+    def _adapt_answers(self) -> OperatorAnswers:
+        """Drops the old machine's environment, but for folders of the chain's programs that this one has too."""
+        answers = decode(self._entries[FILE] or b"", OperatorAnswers)
+        folders = dict(answers.variables).get(FOLDERS, "").split(os.pathsep)
+        if all(map(os.path.isdir, folders)):
+            os.environ.setdefault(FOLDERS, os.pathsep.join(folders))
+        answers = structs.replace(answers, address=self._address or answers.address, variables=())
+        self._entries[FILE] = encode(answers)
+        return answers
+
+    async def _start(self, *, no_systemd: bool) -> None:
+        answers = members_answers(self._directory)
+        if self._place is not None and self._place.host != answers.address:
+            hint = "leave out --address to go on, or move it first (docs/how-to/look-after-a-node.md#move-it)"
+            raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
+        machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
+        await machine.prepare()
+        if not answers.rpc:
+            await machine.start_chain()
+        if ENV_FILE in self._entries:
+            await machine.start_node()
+        machine.say_how_to_go_on()
+
+    def _warnings(self) -> Iterator[str]:
+        if self._place is None and self._address:
+            yield f"without --address, other members look for this machine at {self._address}"
+        if ENV_FILE in self._entries:
+            yield (
+                f"tokens, roles, consents, approvals and lending terms are those of {rfc3339(self._head.made_s)}: "
+                "take back again what you took back since"
+            )
+            yield "no data of claims was restored, and replicas wait for theirs (docs/how-to/look-after-a-node.md#restore-it)"
+
+
+def _announced(settings: dict[str, str]) -> str:
+    return next(iter(hosts_in(settings.get(SETTING, "").split(","))), "")
+
+
+def _parse_member(text: str) -> tuple[str, str]:
+    peer, _, host = text.partition("@")
+    if not re.fullmatch(HOST_AND_PORT, where := with_port(host, PORT)):
+        raise ConfigInvalid(f"--peer: {text!r} names no host", hint=_PEER_HINT)
+    return comet_id(parse_peer_id(peer)), where
