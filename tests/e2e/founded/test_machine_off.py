@@ -16,7 +16,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import processes_of
-from tests.e2e.cluster.names import HOME, KIND, THIRD
+from tests.e2e.cluster.names import HOME, KIND, SECOND, THIRD
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.own_node, pytest.mark.lasting, pytest.mark.timeout(600)]
@@ -77,7 +77,7 @@ def test_the_others_go_on_working_and_the_chain_gets_it_all(
         print(f"the lost replica was ready elsewhere after {time.monotonic() - off_s:.0f} s")
         cluster.veil("scale", "workload/meanwhile", "--replicas", "2")
         cluster.veil("rollout", "status", "workload/meanwhile", "--timeout", PATIENCE)
-        running = cluster.all_containers() | {THIRD: set()}
+        running = {HOME: cluster.containers(HOME), SECOND: cluster.containers(SECOND), THIRD: set()}
 
     def appends() -> list[dict[str, Any]]:
         return [status["placement"] for status in ready(cluster, "meanwhile") if status.get("placement", {}).get("sequence")]
