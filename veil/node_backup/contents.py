@@ -40,7 +40,7 @@ TABLE = (
     (FileFate.REPLACEABLE, "containerd docker/* processes pods runtimes volumes networks logs evicted guest-book.json"),
     # The node and the chain's service make them again.
     (FileFate.REPLACEABLE, "api/server.crt api/server.key endpoint.json mesh-ports verified-images backups previews guests"),
-    (FileFate.REPLACEABLE, "known-chain services.* services-*.pid gateway.json proxy.pid sites"),
+    (FileFate.REPLACEABLE, "git known-chain services.* services-*.pid gateway.json proxy.pid sites"),
     (FileFate.REPLACEABLE, "chain/lock chain/restored chain/*.sock chain/programs/*"),
     # Logs, locks and drafts.
     (
