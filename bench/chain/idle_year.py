@@ -22,7 +22,7 @@ from veil.store.terms import TERM_S
 
 YEAR_S = 365 * 86_400
 YEAR_BLOCKS = YEAR_S // IDLE_S + YEAR_S // TERM_S
-STEP_BLOCKS = 100
+STEP_BLOCKS = 20
 
 
 async def reach(machine: MemberMachine, wanted: int) -> int:

@@ -25,7 +25,7 @@ BURNT = bytes(20)
 AHEAD_MAX_S = 30
 """How far a block may be ahead of a validator's clock. Nodes complain from 120 s on."""
 
-IDLE_S = 600
+IDLE_S = 1800
 """The longest pause between blocks. Every member stores each block, and every new member executes it."""
 
 FRESH_S = 45.0
