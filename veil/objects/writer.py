@@ -132,6 +132,11 @@ class ChainWriter:
         self._enveloping.check(wanted, live)
         _lasting_outcome(wanted, live)
 
+    def require_blocks(self) -> None:
+        """Raises ChainStands during a standstill."""
+        if (standstill := self._chain.standstill) is not None:
+            raise standstill.refusal()
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
 

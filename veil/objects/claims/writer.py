@@ -175,6 +175,7 @@ class ClaimWriter:
         if obj["kind"] == "Workload" and keeps_claims(obj):
             await self._leave_claims(obj)
         if obj["kind"] == "Namespace":
+            self._writer.require_blocks()  # a standby channel would empty it, and then it could not go
             await self._empty(obj["metadata"]["name"])
         return await self._writer.delete(obj)
 

@@ -80,6 +80,7 @@ class Machine:
         await self.projection.wait_until(lambda: self.projection.head()[0] == node.chain.ledger.state.head.rv, 5)
         await self.switch.catch_up()
         self.caught_up = True
+        self.switch.look()
 
     def _make(self, path: Path, address: Address) -> Channel:
         node = self.node

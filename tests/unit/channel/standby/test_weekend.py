@@ -77,7 +77,9 @@ async def test_a_channel_that_ignores_late_transactions_is_caught(tmp_path, monk
 @pytest.mark.skipif("VEIL_TEST_STANDSTILLS" not in os.environ, reason="`make test-weekend` runs it")
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("names", [1, 1000])
-async def test_three_days_and_2000_changes(tmp_path, names):
+async def test_three_days_and_2000_changes(tmp_path, monkeypatch, names):
+    for period in ("SYNC_S", "ANCHOR_S", "SETTLE_S"):  # idle passes would be most of the work
+        monkeypatch.setattr(f"veil.node.channel.{period}", 120.0)
     async with founded(tmp_path) as founders:
         history = History(founders, seed=0, names=names)
         await history.standstill(changes=2000, pause_s=3 * 86400 / 2000)
