@@ -22,7 +22,7 @@ from veil.channel.ledger import Key
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
 from veil.channel.proposing import Proposing
-from veil.channel.quorum import Quorum
+from veil.channel.quorum import StandbyQuorum
 from veil.channel.settling import Settling
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import Spreading
@@ -76,7 +76,7 @@ class Channel:
         self.ledgers = Ledgers(self._journal, projection)
         self._members = members = Members(mesh, projection, lambda: chain.standstill() is not None)
         self.stands, self.hears_majority = members.stands, members.hears_majority
-        quorum = Quorum(mesh, members)
+        quorum = StandbyQuorum(mesh, members)
         signatures = ChannelSignatures(chain.chain_id, self.address, chain.signer)
         self._checking = checking = Checking(projection, signatures)
         self.forks = forks = Forks(signatures)

@@ -13,7 +13,7 @@ from veil.channel.authority import Seat, majority
 from veil.channel.checking import Checking
 from veil.channel.home import RECEIPT, Reasons
 from veil.channel.members import Members
-from veil.channel.quorum import Quorum
+from veil.channel.quorum import StandbyQuorum
 from veil.channel.signatures import ChannelSignatures
 from veil.errors import Conflict, Forbidden, Unavailable, VeilError
 from veil.identity import peer_id_text
@@ -46,7 +46,9 @@ class LedgerBehind(Conflict):
 class Collecting:
     """For any update, whoever wrote it."""
 
-    def __init__(self, mesh: Mesh, members: Members, checking: Checking, signatures: ChannelSignatures, quorum: Quorum) -> None:
+    def __init__(
+        self, mesh: Mesh, members: Members, checking: Checking, signatures: ChannelSignatures, quorum: StandbyQuorum
+    ) -> None:
         self._quorum = quorum
         self._mesh = mesh
         self._members = members

@@ -24,7 +24,7 @@ NOTICED_WITHIN_S = 15.0
 """How much later than this node another one may notice a standstill."""
 
 
-class Quorum:
+class StandbyQuorum:
     """Asks the organisations' seats, and answers other writers."""
 
     def __init__(self, mesh: Mesh, members: Members) -> None:

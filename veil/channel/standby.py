@@ -19,7 +19,7 @@ from veil.channel.collecting import TooFewReceipts
 from veil.channel.drafting import ObjectChange, is_recorded, stale
 from veil.channel.generations import on_standby
 from veil.channel.proposing import Proposing
-from veil.channel.quorum import Quorum
+from veil.channel.quorum import StandbyQuorum
 from veil.channel.settling import Settling
 from veil.channel.spreading import Spreading
 from veil.channel.state import ChannelState
@@ -43,7 +43,7 @@ class Standby:
         chain: ObjectChain,
         standstill: Callable[[], Standstill | None],
         state: ChannelState,
-        quorum: Quorum,
+        quorum: StandbyQuorum,
         proposing: Proposing,
         spreading: Spreading,
         settling: Settling,
