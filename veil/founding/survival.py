@@ -4,8 +4,6 @@ from veil.members_chain.rules.membership import quorum
 
 VALIDATORS_FOR_A_FAULT = 4
 
-FOR_WORKLOADS = "the loss of any one machine, for workloads"
-
 TWO_ORGANISATIONS = (
     "with two organisations, neither can decrypt alone. But no decryption is checked, a cheating dealer succeeds once in 16, "
     "and each learns of the other's room from where its replicas land"
@@ -22,7 +20,7 @@ def survival(validators: int | None, members: int, threshold: int, *, has_channe
     if spare := spare_machines(validators, members, threshold):
         return [f"the loss of any {'one machine' if spare == 1 else f'{spare} machines'}"]
     if has_channel and members > threshold:
-        return [FOR_WORKLOADS, "while a validator is off, namespaces, rights, votes and keys wait"]
+        return ["the loss of any one machine, for workloads", "while a validator is off, namespaces, rights, votes and keys wait"]
     said = []
     if validators is not None and validators < VALIDATORS_FOR_A_FAULT:
         said.append("while a validator is off, the chain stops: nothing can be applied, and no replica moves")

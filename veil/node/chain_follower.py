@@ -68,7 +68,7 @@ class ChainFollower:
     @property
     def is_live(self) -> bool:
         """True if the projection is known to be current without a recent block. Only the members' chain can show that."""
-        return self.judge_live()
+        return self.caught_up and self.judge_live()
 
     @property
     def problem(self) -> str:

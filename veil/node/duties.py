@@ -161,6 +161,8 @@ class Duties:
 
     async def _sync_epochs(self) -> None:
         """An epoch that has come up needs the workloads' demand; one that has gone ends what was begun in it."""
+        if self._parts.base.chain.endpoints.are_unchecked:  # each try would read all keys, and then wait for the registry
+            return
         epochs = self._parts.keys.epochs
         before = (epochs.next_parts, epochs.last_parts)
         try:

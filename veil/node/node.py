@@ -146,8 +146,8 @@ async def _follow(parts: NodeParts) -> None:
     await check_assumed_chain(parts.base, parts.state.follower)
     async with asyncio.TaskGroup() as group:
         group.create_task(kept_up("read the chain", parts.state.follower.run))
+        group.create_task(kept_up("watch for a standstill", partial(_watch_standstills, parts)))
         await _catch_up(parts)
-        await kept_up("watch for a standstill", partial(_watch_standstills, parts))
 
 
 async def _watch_standstills(parts: NodeParts) -> None:
@@ -173,6 +173,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
 
 async def _catch_up(parts: NodeParts) -> None:
     await parts.state.follower.catch_up(parts.upkeep.channel.catch_up)
+    parts.upkeep.channel.look()
     for name, loop in parts.circles.loops.items():
         if name not in UNHURRIED:
             loop.poke()

@@ -150,6 +150,8 @@ class ChainWriter:
         what = f"{wanted.parts.kind} {_named(wanted.parts.namespace, wanted.parts.name)}"
         kind, (row, before) = KINDS[wanted.parts.kind], self._before(wanted.parts, live)
         with unsent(what):
+            if wanted.parts.kind == "Namespace" and self._chain.standstill:  # before copies wait for silent members
+                raise self._chain.standstill.refusal()
             self._enveloping.check(wanted, live)
             outcome = _lasting_outcome(wanted, live)
             wanted = await self._with_builds(wanted, live, before)

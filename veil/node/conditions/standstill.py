@@ -12,6 +12,7 @@ from pathlib import Path
 
 from veil.chain.missing_blocks import MissingBlocks
 from veil.chain.standstill import Standstill
+from veil.channel.authority import majority, organisation_seats
 from veil.errors import VeilError
 from veil.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
 from veil.members_chain.files import ChainFiles
@@ -19,8 +20,8 @@ from veil.members_chain.status import chain_status
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.conditions.health import ConditionVerdict
 from veil.store.projection import Projection
-from veil.types import Address, Clock, Obj
-from veil.wire.policy import names_channel
+from veil.types import Address, Clock, Obj, PeerId
+from veil.wire.policy import has_standby_channel, names_channel
 
 log = logging.getLogger(__name__)
 
@@ -33,7 +34,7 @@ STANDSTILL_KEPT_S = 20.0
 
 LIVE_KEPT_S = 2 * REST_S
 
-THE_VOTE = "veil policy set --channel standby"
+THE_VOTE = "veil policy set --channel standby --least-version 0.9.0"
 
 
 class StandstillWatch:
@@ -109,13 +110,25 @@ class StandstillWatch:
         if not await self._blocks.stands_at(newest):
             return None
         unheard = _unheard(self._projection, self._mesh)
-        return Standstill(newest, tuple(sorted(row.shown for row in self._projection.organisations() if row.id in unheard)))
+        names = [row.shown for row in self._projection.organisations() if row.name and row.id in unheard]
+        return Standstill(newest, tuple(sorted(names)))
+
+
+def _alive(mesh: Mesh) -> set[PeerId]:
+    return {mesh.peer_id, *(member.peer for member in mesh.members() if member.state is PeerState.ALIVE)}
+
+
+def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
+    """In a standby channel only its seat signs for an organisation."""
+    if has_standby_channel(projection.policy()):
+        seats = organisation_seats(projection)
+        return len({seat.peer for seat in seats} & _alive(mesh)) >= majority(seats)
+    return 2 * len(_unheard(projection, mesh)) < len({node.organisation for node in projection.members().values()})
 
 
 def _unheard(projection: Projection, mesh: Mesh) -> set[Address]:
     """Returns the organisations of which no node answers this one."""
-    alive = {mesh.peer_id, *(member.peer for member in mesh.members() if member.state is PeerState.ALIVE)}
-    nodes = projection.members().values()
+    alive, nodes = _alive(mesh), projection.members().values()
     return {node.organisation for node in nodes} - {node.organisation for node in nodes if node.peer in alive}
 
 
@@ -123,12 +136,12 @@ def blocks_come(standstill: Standstill | None, projection: Projection, mesh: Mes
     """Checks that the chain does not stand. If it does, the reason says whether workloads go on."""
     if standstill is None:
         return ""
-    organisations = {node.organisation for node in projection.members().values()}
-    frozen = f"{standstill}. Nothing can be applied and no replica moves, because"
-    if 2 * len(_unheard(projection, mesh)) >= len(organisations):
+    frozen = f"{standstill}. Changes of workloads and lost replicas wait, because"
+    if not _reaches_majority(projection, mesh):
         return ConditionVerdict(False, WORKLOADS_WAIT, f"{frozen} this node reaches no majority of the organisations")
     if not names_channel(projection.policy()):
-        remedy = f"When blocks come again, `{THE_VOTE}` changes that"
+        command = THE_VOTE if projection.council() else "veil registry channel"
+        remedy = f"When blocks come again, get one with `{command}`"
         return ConditionVerdict(False, WORKLOADS_WAIT, f"{frozen} the cluster has no state channel. {remedy}")
     meaning = "Workloads go on through the state channel; namespaces, rights, votes and keys wait"
     return ConditionVerdict(False, WORKLOADS_GO_ON, f"{standstill}. {meaning}")

@@ -175,12 +175,13 @@ async def test_on_the_members_chain_the_own_service_decides(tmp_path: Path, monk
     [(True, 2, "Workloads go on", 0), (False, 2, THE_VOTE, 1), (True, 1, "reaches no majority", 1)],
 )
 def test_the_condition_and_readiness_say_whether_workloads_go_on(has_channel: bool, heard: int, words: str, lacks: int) -> None:
-    policy = write_policy(ClusterPolicy(channel=b"c" * 20)) if has_channel else b""
+    policy = write_policy(ClusterPolicy(channel=b"c" * 20, channel_standby=True, least_version=(0, 9, 0))) if has_channel else b""
     nodes = {number: Mock(peer=number, organisation=number, state=PeerState.ALIVE) for number in range(3)}
     projection, mesh = (
         Mock(members=lambda: nodes, policy=lambda: policy),
         Mock(peer_id=0, members=lambda: [*nodes.values()][:heard]),
     )
+    projection.organisations.return_value = [Mock(seat=number) for number in nodes]
     verdict = blocks_come(Standstill(7, ("lab",)), projection, mesh)
     assert isinstance(verdict, ConditionVerdict)
     assert (verdict.well, "lab is silent" in verdict.message, words in verdict.message) == (False, True, True)
