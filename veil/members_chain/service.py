@@ -240,7 +240,7 @@ class ChainService:
 
 async def _reconnect(blocks: BlockWatch) -> None:
     await blocks.until_a_connection_blocks()
-    raise _Restart("a validator is back, and its old connection is dead")
+    raise _Restart("a dead connection keeps a member out")
 
 
 async def _ended_by(work: Coroutine[None, None, None], *expected: type[Exception]) -> BaseException:

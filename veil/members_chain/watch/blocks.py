@@ -23,6 +23,9 @@ log = logging.getLogger(__name__)
 
 LOOK_S = 1.0
 
+STUCK_S = 120.0
+"""CometBFT ends a silent connection within 105 s, unless a write to it hangs. Meanwhile it refuses that machine, also moved."""
+
 PROVING_BLOCKS = 2
 """So many blocks show who signs: only the second has the late votes for the first."""
 
@@ -56,9 +59,12 @@ class BlockWatch:
             await asyncio.sleep(LOOK_S)
 
     async def until_a_connection_blocks(self) -> None:
-        """Probes the validators. Returns when the chain waits for a machine that is back."""
+        """Probes the validators. Returns when the chain waits for a machine that is back, or a dead connection stays."""
         while True:
-            peers = [peer for peer in await self._comet.peers() if peer.validator in self._validators]
+            connected = await self._comet.peers()
+            if any(peer.quiet_s > STUCK_S for peer in connected):
+                return
+            peers = [peer for peer in connected if peer.validator in self._validators]
             results = await asyncio.gather(*(answers(peer.address) for peer in peers))
             answered = {peer.id: result for peer, result in zip(peers, results, strict=True)}
             if self._probes.note(await self._comet.peers(), answered) and self._verdict.stopped_at is not None:
