@@ -1,0 +1,169 @@
+"""The events of a cluster's first year. Each begins with a whole cluster; the sites are clinic (the founder), lab and city."""
+
+import asyncio
+import os
+import shutil
+import time
+from functools import partial
+
+from tests.organisations.founders import PAGE as FOUNDING
+from tests.organisations.organisations import UPKEEP
+from tests.year.sites import Site
+from tests.year.year import Chapter, Year
+from veil.founding.invitation import parse_line
+
+LONG_OUTAGE_S = 60 * float(os.environ.get("MINUTES") or 10)
+CEREMONY_S = 1200.0
+
+
+async def outage(year: Year, *, number: int, keeps_power: bool = False, lasts_s: float = 0.0) -> None:
+    """One machine goes without warning. The others work on, and all of that can be audited when it is back."""
+    site = year.sites[number]
+    others = [other for other in year.sites if other is not site]
+    lost_s = await _lose(year, site, keeps_power=keeps_power)
+    assert (await others[0].status())["chain"]["stopped"]
+    day = await year.work(*others)
+    await asyncio.sleep(lost_s + lasts_s - time.monotonic())
+    await year.recover()
+    for other in others:
+        audit = f"veil audit $(kubectl get pods -l app={day} -o 'jsonpath={{.items[0].metadata.name}}')"
+        await year.until(f"{other.organisation} has audited a placement of the outage", partial(other.run, audit))
+        await other.run(f"kubectl delete deployment {day}")
+
+
+async def _lose(year: Year, site: Site, *, keeps_power: bool = False) -> float:
+    """Takes a machine with replicas away, and returns the time of that once they run elsewhere."""
+    await _give_replicas(year, site)
+    year.say(f"{site.organisation} goes with {len(site.containers())} replicas")
+    lost_s = time.monotonic()
+    site.cut_line()
+    if not keeps_power:
+        await site.cut_power()
+    await year.heal(lost_s)
+    return lost_s
+
+
+async def _give_replicas(year: Year, site: Site) -> None:
+    """A machine is empty after an outage. Its organisation's rollout brings replicas back, because own nodes come first."""
+    if not site.containers():
+        await site.run("for name in web client; do kubectl rollout restart deployment/$name; done")
+        await site.run("for name in web client; do kubectl rollout status deployment/$name --timeout 5m; done")
+        await year.heal()
+    assert site.containers()
+
+
+async def planned_stop(year: Year) -> None:
+    clinic, lab, _ = year.sites
+    await _give_replicas(year, lab)
+    await lab.run("veil node drain lab")
+    lab.is_serving = False
+    await lab.run("systemctl stop veil-node veil-containers veil-chain")
+    await lab.cut_power()
+    await year.heal()
+    await clinic.run("kubectl create namespace needs-a-block; kubectl delete namespace needs-a-block")
+    await lab.switch_on()
+    await year.until("lab is uncordoned", partial(lab.run, "veil node uncordon lab"))
+
+
+async def all_off(year: Year) -> None:
+    await asyncio.gather(*(site.cut_power() for site in year.sites))
+
+
+async def full_disk(year: Year) -> None:
+    clinic, _, city = year.sites
+
+    async def chain_stands() -> object:
+        return (await clinic.status())["chain"]["stopped"]
+
+    city.fill_disk()
+    await year.until("the chain stands", chain_stands)
+    await clinic.run(f"kubectl delete deployment {await year.work(clinic)}")
+
+
+async def move(year: Year) -> None:
+    lab = year.sites[1]
+    await _give_replicas(year, lab)
+    lab.is_serving = False
+    await lab.change_address("10.77.9.9")
+    await lab.operator.follow(UPKEEP, "Move it")
+    await year.recover()
+    assert parse_line(await year.founders.invites(lab.operator, "port")).host == "10.77.9.9"
+    await lab.run("veil invite port --revoke; kubectl get pods")
+
+
+async def restore(year: Year) -> None:
+    old, new = year.sites[2], await year.new_site("city")
+    epoch = (await old.status())["keys"]["epoch"]
+
+    async def has_new_keys() -> object:
+        return ((await new.status())["keys"] or {}).get("epoch", 0) > epoch
+
+    await old.run("kubectl create rolebinding staff --clusterrole view --user staff")
+    await old.operator.follow(UPKEEP, "Back it up")
+    for path in (old.operator.home / "node.backup", old.directory / "kubeconfig"):
+        shutil.copy(path, new.operator.home)
+    await _lose(year, old)
+    year.sites[2] = new
+    await new.operator.follow(UPKEEP, "Restore it", timeout_s=600)
+    await year.until(
+        "the old kubeconfig shows the roles", partial(new.run, "kubectl --kubeconfig kubeconfig get rolebinding staff")
+    )
+    await year.until("the keys have renewed themselves", has_new_keys, CEREMONY_S, every_s=15)
+
+
+async def second_machine(year: Year) -> None:
+    """It becomes a home node by itself, and rolls out an older workload with a Secret while the first is off."""
+    first, second, founders = year.sites[1], await year.new_site("lab"), year.founders
+    joining = founders.types(second.operator, "3. Join", "\n\n", LINE=await founders.invites(first.operator, "lab-2", "Add a"))
+    await founders.admit(joining, "lab-2", first.operator)
+    await joining.ends()
+    year.sites.append(second)
+    await year.until("it reads the Secret", partial(second.run, "kubectl get secret page -o 'jsonpath={.data.*}'"))
+    await year.recover()
+    await year.compare()
+    await _lose(year, first)
+    await second.run("kubectl set env deployment/web MACHINE=2; kubectl rollout status deployment/web --timeout 3m")
+
+
+async def founder_lost(year: Year) -> None:
+    clinic, lab, city, *_ = year.sites
+    await _lose(year, clinic)
+    year.sites.remove(clinic)
+    recover = f"veil chain recover {clinic.operator.home.parent}/lost.json --without clinic --dir $VEIL_DIR"
+    for site in (city, *year.sites):
+        year.say(await site.run(recover))
+    await year.recover()
+    for site in (lab, city):
+        site.operator.knows(NAME="clinic")
+        await site.operator.follow(FOUNDING, "Expel")
+    await year.until("clinic's replicas have ended", lambda: not any(role.startswith("clinic/") for role in year.running()))
+    assert {member["name"] for member in (await lab.status())["organisations"]} == {"lab", "city"}
+    await year.work(city)
+
+
+async def update(year: Year) -> None:
+    """One machine after the other gets this release, and no container restarts. Then the members vote."""
+    before = [site.containers() for site in year.sites]
+    for site in year.sites:
+        site.is_serving = False
+        site.install(year.programs)
+        await site.run("veil evaluator install; systemctl restart veil-node; veil chain install; systemctl restart veil-chain")
+        await year.recover()
+    for site in year.sites[:2]:
+        year.say(await site.run("veil policy set --least-version 0.9.0 --channel standby"))
+    assert [site.containers() for site in year.sites] == before
+
+
+OF_A_NEW_CLUSTER = {
+    "clinic-off": Chapter(partial(outage, number=0, lasts_s=LONG_OUTAGE_S)),
+    "lab-cut-off": Chapter(partial(outage, number=1, keeps_power=True)),
+    "city-off": Chapter(partial(outage, number=2)),
+    "planned-stop": Chapter(planned_stop, is_planned=True),
+    "all-off": Chapter(all_off),
+    "full-disk": Chapter(full_disk),
+    "move": Chapter(move),
+    "restore": Chapter(restore),
+    "second-machine": Chapter(second_machine),
+    "founder-lost": Chapter(founder_lost),
+}
+OF_A_RELEASED_CLUSTER = {"update": Chapter(update), "updated-lab-off": Chapter(partial(outage, number=1))}
