@@ -85,14 +85,14 @@ class NamesKeeper:
         question, now_s = decode(payload, StandbyQuestion), self._clock.monotonic_s()
         namespace = question.namespace
         if alive_among(self._mesh, self._projection.namespace(namespace).homes):
-            raise Forbidden("a home node of the namespace is alive", hint="ask that node")
+            return b""
         if not (held := self._held(sender, question)):
-            raise Forbidden("the requesting node holds no replica of the namespace")
+            return b""
         self._expire(namespace)
         reports = self._reports.setdefault(namespace, _Reports(now_s))
         reports.by_holder[sender] = now_s, held
         if now_s - reports.since_s < LISTEN_S:
-            raise Unavailable("this node still listens for the namespace's holders")
+            return b""
         replicas = tuple(replica for _, reported in reports.by_holder.values() for replica in reported)
         deposit = self._deposit(namespace)
         is_known = deposit is not None and sha256(deposit.box) == question.known

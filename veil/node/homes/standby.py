@@ -49,7 +49,8 @@ async def ask_committee(
 
 async def _ask(link: CommitteeLink, member: PeerId, question: bytes) -> StandbyAnswer | None:
     try:
-        return decode(await link.ask(member, STANDBY_NAMES, question), StandbyAnswer)
+        answer = await link.ask(member, STANDBY_NAMES, question)
+        return decode(answer, StandbyAnswer) if answer else None
     except VeilError as error:
         log.debug("%s does not stand in for a home node: %s", peer_id_text(member)[-8:], error.message)
         return None

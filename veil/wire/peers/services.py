@@ -27,7 +27,7 @@ NAMES_DEPOSIT = "names-deposit/1"
 """Takes a NamesDeposit, and answers nothing."""
 
 STANDBY_NAMES = "standby-names/1"
-"""Answers a StandbyQuestion with a StandbyAnswer."""
+"""Answers a StandbyQuestion with a StandbyAnswer, or with nothing while the member does not stand in for the asker."""
 
 HELD_MAX = 32768
 """How many replicas of one namespace the committee lists: about as many as a message holds."""
