@@ -9,6 +9,7 @@ from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.further import FurtherHomes
 from veil.node.homes.keeper import NamesKeeper
 from veil.node.homes.keys import HomeKeys
+from veil.node.homes.listening import StartListening
 from veil.node.homes.standby import ask_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
@@ -19,6 +20,7 @@ from veil.types import NamespaceId, PeerId
 from veil.wire.objects import namespace_id
 
 LOOK_S = 10.0
+LISTENING_S = 2.0
 SWEEP_S = 600.0
 
 
@@ -28,6 +30,7 @@ class HomesCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         base, state, placement, directory = node.base, node.state, node.work.placement, node.base.settings.directory
         self._node = node
+        self._listening = StartListening(base.clock, placement.local.settings.renew_s)
         self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
         self._keys = HomeKeys(directory, base.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
         self._keeper = NamesKeeper(directory, state.mesh, state.projection, base.clock, placement.admit)
@@ -37,6 +40,7 @@ class HomesCapability(Capability):
 
     def loops(self) -> list[Periodic]:
         return [
+            Periodic("listening for holders", self._listen, LISTENING_S),
             Periodic("further homes", self._further.sync, LOOK_S, needs_chain=True),
             Periodic("home keys", self._complete_keys, LOOK_S, needs_chain=True),
             Periodic("deposits of names", self._deposits.sync, PERIOD_S, needs_chain=True),
@@ -45,6 +49,10 @@ class HomesCapability(Capability):
 
     def protocols(self) -> Mapping[str, Handler]:
         return self._keeper.handlers
+
+    async def _listen(self) -> None:
+        can_admit = self._node.state.follower.caught_up and self._node.work.placement.local.epoch is not None
+        self._node.traffic.service_directory.is_listening = self._listening.goes_on(can_admit=can_admit)
 
     async def _complete_keys(self) -> None:
         before = self._node.state.contents.lendings
@@ -61,5 +69,7 @@ class HomesCapability(Capability):
 
     def _names(self) -> dict[NamespaceId, bytes]:
         state, directory = self._node.state, self._node.traffic.service_directory
+        if directory.is_listening:
+            return {}
         namespaces = map(namespace_id, filter(state.acting.acts, state.store.namespaces("Workload")))
         return {namespace: directory.standby_names(namespace) for namespace in namespaces}

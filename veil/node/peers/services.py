@@ -115,6 +115,8 @@ class ServiceDirectory:
         self._access = access
         self._heard: dict[str, _Heard] = {}
         self.ask_committee: Callable[[NamespaceId, CommitteeView | None], Awaitable[CommitteeView | None]] | None = None
+        self.is_listening = False
+        """True while this node has just started, and would leave holders out. Those who ask keep what they have."""
         self._views: dict[str, tuple[CommitteeView, int]] = {}
         """What the committee last said of silent namespaces, and until when its holders count."""
         self._tables: dict[str, ServiceTable] = {}
@@ -302,7 +304,7 @@ class ServiceDirectory:
                 continue
             if heard is not None:
                 self._heard[name] = heard
-            if name in self._heard:
+            if heard is not None or (before is not None and before.digest):
                 return True
         return False
 
@@ -427,6 +429,8 @@ class ServiceDirectory:
         """False also for a node that has just begun to run an Instance, until it has renewed here. Raises Forbidden."""
         if self._identity.peer_id not in self._projection.namespace(namespace).homes:
             raise Forbidden("this node is not a home node of the namespace")
+        if self.is_listening:
+            return False
         return bool(self._access.told(request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []))
 
     def _ticket(self, namespace: NamespaceId, asker: PeerId) -> Signed:

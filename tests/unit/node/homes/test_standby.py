@@ -18,6 +18,7 @@ from veil.mesh.ports import PeerState
 from veil.node.homes.committee import CommitteeLink, ShareHolders
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.keeper import FOLDER, NamesKeeper
+from veil.node.homes.listening import LISTEN_MAX_S, StartListening
 from veil.node.homes.standby import ask_committee
 from veil.node.peers.services import PERIOD_S, RETURN_S
 from veil.services.carrier.incoming import Incoming
@@ -177,6 +178,26 @@ async def test_tickets_take_over_without_a_gap_when_the_home_node_is_back(scene)
     assert not await lab.reaches(city)
     await lab.directory.sync()
     assert await lab.reaches(city)
+
+
+async def test_a_home_node_that_is_back_says_nothing_until_it_has_heard_all_holders(scene):
+    lab, city = await scene.begin()
+    scene.world.network.set_state(scene.world.identity.peer_id, PeerState.ALIVE)
+    scene.ready(0, lab.peer)
+    listening = StartListening(LoopClock(), PERIOD_S)
+    for turn in range(20):
+        scene.home.is_listening = listening.goes_on(can_admit=turn >= 15)
+        if turn == 16:
+            scene.ready(1, city.peer)
+        await scene.turns(1)
+        assert await lab.reaches(city), turn
+    assert not scene.home.is_listening
+
+
+async def test_a_home_node_without_chain_or_keys_answers_in_the_end():
+    listening = StartListening(LoopClock(), PERIOD_S)
+    await asyncio.sleep(LISTEN_MAX_S)
+    assert not listening.goes_on(can_admit=False)
 
 
 async def test_one_member_reads_no_name_and_invents_no_holder(scene):
