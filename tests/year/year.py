@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.organisations.founders import Founders
 from tests.storms.meanwhile import meanwhile
-from tests.waiting import GaveUp, until
+from tests.waiting import until
 from tests.year.load import Load, Tally
 from tests.year.sites import Site
 from veil.errors import VeilError
@@ -85,9 +85,9 @@ class Year:
         for step in (chapter.play, Year.recover, Year.compare):
             try:
                 await step(self)
-            except (AssertionError, GaveUp, VeilError) as error:
+            except Exception as error:  # noqa: BLE001 - it is a miss, and the next chapter is still played
                 traceback.print_exc(limit=-4)
-                misses.append(str(error))
+                misses.append(f"{type(error).__name__}: {error}")
         misses += _misses(tally, is_planned=chapter.is_planned)
         moved = "-" if tally.moved_s is None else f"{tally.moved_s:.0f} s"
         self.rows.append(
@@ -124,6 +124,7 @@ class Year:
 
         async def all_validate() -> bool:
             chain = (await self.sites[0].status())["chain"]
+            assert chain, "the chain's service does not answer"
             signing = {validator["name"] for validator in chain["validators"] if validator["signs"]}
             return not chain["stopped"] and signing == {site.organisation for site in self.sites}
 
