@@ -166,4 +166,4 @@ OF_A_NEW_CLUSTER = {
     "second-machine": Chapter(second_machine),
     "founder-lost": Chapter(founder_lost),
 }
-OF_A_RELEASED_CLUSTER = {"update": Chapter(update), "updated-lab-off": Chapter(partial(outage, number=1))}
+OF_A_RELEASED_CLUSTER = {"update": Chapter(update), "updated-lab-off": Chapter(partial(outage, number=1, lasts_s=LONG_OUTAGE_S))}
