@@ -78,8 +78,11 @@ def add_keys(report: Obj, epochs: Iterable[Obj]) -> None:
 def add_survival(report: Obj) -> None:
     """The report has its chain and its keys."""
     keys = report["keys"] or {"members": 0, "threshold": 0}
-    report["spareMachines"] = spare_machines(_validators(report), keys["members"], keys["threshold"])
-    report["survives"] = survival(_validators(report), keys["members"], keys["threshold"], has_channel=report["channel"])
+    present = keys["members"]
+    if report["founders"]:  # an organisation that has gone stays in the committee until the next keys
+        present = min(present, max(len(report["organisations"]), keys["threshold"]))
+    report["spareMachines"] = spare_machines(_validators(report), present, keys["threshold"])
+    report["survives"] = survival(_validators(report), present, keys["threshold"], has_channel=report["channel"])
 
 
 def advice_for(report: Obj) -> list[str]:

@@ -32,6 +32,8 @@ def leaves_data_behind(row: ObjectRow) -> bool:
 
 @lru_cache(maxsize=ENVELOPES_REMEMBERED)
 def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
+    if not data:  # a channel settles with these, to reach an object's generation
+        return None
     try:
         envelope = read_envelope(data)
     except WireInvalid as error:

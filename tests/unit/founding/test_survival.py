@@ -2,6 +2,7 @@
 
 import pytest
 
+from veil.founding.report import add_survival, empty_report
 from veil.founding.survival import spare_machines, survival, witness_advice
 
 
@@ -18,3 +19,9 @@ def test_the_weaker_part_counts(validators: int | None, members: int, threshold:
 def test_a_channel_carries_the_workloads_of_three_organisations_but_not_of_two() -> None:
     assert survival(3, 3, 2, has_channel=True)[0] == "the loss of any one machine, for workloads"
     assert survival(2, 2, 2, has_channel=True) == survival(2, 2, 2)
+
+
+def test_an_expelled_holder_of_a_key_share_is_no_spare() -> None:
+    report = empty_report("research", 3) | {"organisations": [{}, {}], "keys": {"members": 3, "threshold": 2}, "channel": True}
+    add_survival(report)
+    assert (report["spareMachines"], report["survives"][0]) == (0, "not yet the loss of a machine")
