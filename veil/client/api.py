@@ -159,7 +159,15 @@ class ApiClient:
 
     async def send(self, call: Call) -> Obj:
         """One request, its JSON answer. It may take as long as the node gives signs of life (:mod:`veil.client.connections`)."""
-        answering = asyncio.create_task(self._answer(call))
+        attempts = 0
+
+        async def count(request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+            """Counts the attempts: aiohttp repeats a PUT or a DELETE whose connection broke, and raises the last error."""
+            nonlocal attempts
+            attempts += 1
+            return await handler(request)
+
+        answering = asyncio.create_task(self._answer(call, count))
         try:
             while not (await asyncio.wait([answering], timeout=REQUEST_TIMEOUT_S))[0]:
                 if self._living is None or self._living.done():
@@ -169,14 +177,15 @@ class ApiClient:
         except aiohttp.ClientConnectorCertificateError as error:
             raise unavailable(self._config, error.certificate_error) from error
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
-            asked = call.method != "GET" and not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+            is_unsent = attempts == 1 and isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+            asked = call.method != "GET" and not is_unsent
             raise unavailable(self._config, error, open_end=asked) from error
         finally:
             answering.cancel()
             await asyncio.wait([answering])
 
-    async def _answer(self, call: Call) -> Obj:
-        async with self._request(call, aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)) as response:
+    async def _answer(self, call: Call, middleware: aiohttp.ClientMiddlewareType) -> Obj:
+        async with self._request(call, aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S), middleware) as response:
             await _require_success(response)
             answer: Obj = msgspec.json.decode(await response.read())
             return answer
@@ -187,12 +196,17 @@ class ApiClient:
         async with self._request(Call(method="GET", path=ALIVE_PATH), timeout) as response:
             await response.read()
 
-    def _request(self, call: Call, timeout: aiohttp.ClientTimeout) -> Any:
+    def _request(self, call: Call, timeout: aiohttp.ClientTimeout, *middlewares: aiohttp.ClientMiddlewareType) -> Any:
         headers = {"Accept": call.accept, "Content-Type": call.content_type} | self._config.authorization
         base = "http://localhost" if self._config.socket else self._config.server
         body = None if call.body is None else io.BytesIO(call.body)
         return self._open().request(
-            call.method, base + call.target, data=body, headers=[*headers.items(), *call.headers], timeout=timeout
+            call.method,
+            base + call.target,
+            data=body,
+            headers=[*headers.items(), *call.headers],
+            timeout=timeout,
+            middlewares=middlewares,
         )
 
     def _open(self) -> aiohttp.ClientSession:  # noqa: TID251 - the user names the node
