@@ -81,6 +81,14 @@ class Authority:
         given = self._past.read(RIGHTS, namespace, owner, account)
         return given is not None and Right(given[3]) & needed == needed
 
+    def is_of_owner(self, namespace: NamespaceId, account: Address) -> bool:
+        """True if the account owns the namespace, or belongs to the organisation that does."""
+        found = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
+        if found is None:
+            return False
+        owner = object_from(found).owner
+        return self._holds_role(owner, account) or self._past.organisation_of(owner) == self._past.organisation_of(account)
+
     def _holds_role(self, owner: Address, account: Address) -> bool:
         """Whether ``owner`` stands for a role that ``account`` held."""
         role = self._past.owner_role(owner)

@@ -92,6 +92,8 @@ class CatchingUp:
             async with asyncio.timeout(RETURN_MAX_S):
                 while len(unheard) - sum(task.done() for task in asked) >= majority(seats):
                     await asyncio.wait([task for task in asked if not task.done()], return_when=asyncio.FIRST_COMPLETED)
+            if asked:  # the quickest one may lie
+                await asyncio.wait(asked, timeout=ASK_DEADLINE_S)
         except TimeoutError:
             log.warning("too few organisations say what was written during a standstill: this node goes by the chain")
         finally:

@@ -53,6 +53,9 @@ class Checking:
                 f"{writer} may not write in the namespace 0x{update.namespace.hex()}",
                 hint="sign with the account that may do this, or ask its owner",
             )
+        is_for_owners = standing.is_exact and has_standby_channel(self._projection.policy())
+        if is_for_owners and not standing.is_of_owner(update.namespace, writer):
+            raise Forbidden(f"{writer} does not own the namespace 0x{update.namespace.hex()}", hint="repeat it when blocks come")
 
     def receivers(self, attested: Attested) -> set[Address]:
         """Whose receipts it has."""

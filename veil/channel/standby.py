@@ -1,10 +1,12 @@
 """Writes objects in a cluster whose channel is on standby: by transactions, and through the channel while the chain stands.
 
-A standby channel differs from one that is always on in three ways.
+A standby channel differs from one that is always on in four ways.
 
 - A majority of the organisations signs, in place of home nodes, and each only while it sees the chain stand. So neither a liar
   nor a machine that is cut off certifies anything, and a namespace needs no particular machine.
-- Each standstill has its own series of numbers, so a half-signed update ends with it.
+- Only a namespace's owners write. Another organisation could keep its update back until its right is revoked, and its new
+  objects would count as the owner's.
+- Each standstill has its own series of numbers, so no honest node completes a half-signed update after it.
 - The chain gets every object under the generation that it has, and every deletion (:meth:`Settling.record`).
 """
 
@@ -14,6 +16,7 @@ from dataclasses import replace
 
 from veil.chain.ports import ObjectChain
 from veil.chain.standstill import Standstill
+from veil.channel.authority import Authority
 from veil.channel.catching_up import RETURN_MAX_S, CatchingUp
 from veil.channel.collecting import TooFewReceipts
 from veil.channel.drafting import ObjectChange, is_recorded, stale
@@ -23,7 +26,7 @@ from veil.channel.quorum import StandbyQuorum
 from veil.channel.settling import Settling
 from veil.channel.spreading import Spreading
 from veil.channel.state import ChannelState
-from veil.errors import ChainStands, ChainUnavailable, Conflict, DeadlineExceeded, VeilError
+from veil.errors import ChainStands, ChainUnavailable, Conflict, DeadlineExceeded, Forbidden, VeilError
 from veil.store.envelopes import envelope_of, leaves_data_behind
 from veil.store.rows import ObjectRow
 from veil.types import Generation, ObjectId, namespace_of
@@ -53,6 +56,8 @@ class Standby:
         self._standstill = standstill
         self._projection = state.projection
         self._ledgers = state.ledgers
+        self._members = state.members
+        self._account = state.signatures.account
         self._quorum = quorum
         self._propose = proposing
         self._spreading = spreading
@@ -128,7 +133,7 @@ class Standby:
         try:
             generation = await self._propose(change)
             await self._spreading.deliver(namespace_of(change.object_id))
-        except TooFewReceipts as error:
+        except (TooFewReceipts, Forbidden) as error:  # a signer that refuses may yet sign
             raise DeadlineExceeded(
                 f"{standstill}, and too few organisations have confirmed the change",
                 hint="it may still take effect: check the object before you repeat it",
@@ -136,7 +141,12 @@ class Standby:
         return generation
 
     async def _obstacle(self, change: ObjectChange, finalizers: int) -> str:
-        """Returns why the change has to wait for blocks; empty if it does not. Raises Conflict."""
+        """Returns why the change has to wait for blocks; empty if it does not. Raises Conflict, Forbidden."""
+        rights, namespace = Authority(self._projection, self._members.block), namespace_of(change.object_id)
+        if not rights.may_write(namespace, self._account, [change.kind]):
+            raise Forbidden(f"{self._account} may not write in the namespace 0x{namespace.hex()}", hint="ask its owner")
+        if not rights.is_of_owner(namespace, self._account):
+            return "a change in another organisation's namespace needs a block"
         seen, anchored = self._projection.object(*change.key), self._projection.anchored_object(*change.key)
         if seen is not None and seen.deleting:
             raise Conflict(f"object 0x{change.object_id.hex()} is being deleted", hint="wait until it is gone")

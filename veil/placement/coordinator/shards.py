@@ -87,6 +87,8 @@ class Shards:
             return True
         if self.local.standby.log_may_lack():
             return False
+        if self.local.view.policy().channel_standby and 0 < since_block < watch.acting_since_block:
+            return False  # after a standstill a template can reach the chain later than its leaves
         return not any(self._is_foreign(row) for row in self._tails[shard].since(since_block))
 
     @property

@@ -1,6 +1,6 @@
 """Three organisations with a standby channel, on a chain whose pool keeps what a standstill catches.
 
-Alpha has a second machine. All may write in the namespace, whose only home node is alpha's first machine.
+Alpha has a second machine. All own the namespace through a role, whose only home node is alpha's first machine.
 """
 
 import asyncio
@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.channel.world import CONTRACT, WORKLOAD, Node, World, envelope
+from tests.unit.channel.world import CONTRACT, SPACE, WORKLOAD, Node, World, envelope
 from veil.chain.events.projector import follow
-from veil.chain.ports import OrganisationChanged
-from veil.chain.records import ObjectState
+from veil.chain.ports import NamespaceOwnerChanged, OrganisationChanged
+from veil.chain.records import ObjectState, role_id
 from veil.chain.standstill import Standstill
 from veil.chain.transactions.object_batches import OBJECTS_MAX
 from veil.channel.channel import Channel, ChannelChain
@@ -178,7 +178,8 @@ class Founders:
 
 
 @asynccontextmanager
-async def founded(directory: Path) -> AsyncIterator[Founders]:
+async def founded(directory: Path, *, all_own: bool = True) -> AsyncIterator[Founders]:
+    """Unless ``all_own``, the namespace is alpha's, and the others have the right to write."""
     world = World(directory, count=4, homes=1)
     await world.start()
     for node in world.nodes:
@@ -186,6 +187,12 @@ async def founded(directory: Path) -> AsyncIterator[Founders]:
         node.mesh._handlers.clear()
     alpha, *_, second = (node.signer.address for node in world.nodes)
     world.ledger.write(lambda state: [state.emit(lambda rv: OrganisationChanged(rv=rv, operator=second, organisation=alpha))])
+    if all_own:
+        for node in world.nodes:
+            await world.nodes[0].chain.grant_role("OWNERS", node.signer.address)
+        role = partial(NamespaceOwnerChanged, object_id=SPACE, owner=Address("0x" + "11" * 20), role=role_id("OWNERS"))
+        world.ledger.write(lambda state: [state.emit(lambda rv: role(rv=rv))])
+        await world.set_homes(world.nodes[:1])
     await world.nodes[0].chain.set_policy(write_policy(STANDBY))
     founders = Founders(world)
     await asyncio.gather(*(machine.start() for machine in founders.machines))

@@ -7,15 +7,14 @@ from msgspec.structs import replace
 
 from tests.unit.channel.standby.founders import STANDBY, essence, founded
 from tests.unit.channel.world import HALF, NAMESPACE, SPACE, WEB, WORKLOAD, envelope
-from veil.chain.ports import NamespaceOwnerChanged
-from veil.chain.records import role_id
 from veil.chain.standstill import Standstill
+from veil.channel.catching_up import HEADS
 from veil.channel.drafting import ObjectChange, draft
 from veil.channel.home import RECEIPT
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import CERTIFIED
 from veil.errors import ChainStands, Conflict, DeadlineExceeded, MeshUnavailable, VeilError
-from veil.wire.channel import Attested
+from veil.wire.channel import Attested, HeadsAnswer, ReceiptAnswer
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Envelope
 from veil.wire.policy import changed, write_policy
@@ -192,13 +191,8 @@ async def test_a_finished_jobs_record_has_to_name_the_generation_that_it_gets(fo
 
 
 async def test_a_new_object_of_a_role_belongs_to_an_account_that_nodes_can_allow(founders):
-    owned = {"object_id": SPACE, "owner": "0x" + "11" * 20, "role": role_id("NODE_ADMIN")}
-    founders.ledger.write(lambda state: [state.emit(lambda rv: NamespaceOwnerChanged(rv=rv, **owned))])
-    await founders.world.set_homes([founders.alpha.node])
-    await founders.alpha.node.chain.grant_role("NODE_ADMIN", founders.beta.node.signer.address)
-    await asyncio.sleep(1)
     founders.cut_off(founders.gamma)
-    assert (await founders.beta.apply()).owner == founders.beta.node.signer.address
+    assert (await founders.beta.apply()).owner == founders.alpha.node.signer.address
 
 
 async def test_a_namespace_with_an_unrecorded_object_is_not_deleted(founders):
@@ -221,3 +215,47 @@ async def test_a_channel_that_is_given_up_leaves_no_deletion_that_hides_a_new_ob
     await alpha.node.chain.set_policy(write_policy(STANDBY))
     await asyncio.sleep(30)
     founders.assert_recorded(row)
+
+
+async def test_an_organisation_that_only_may_write_waits_and_gets_no_receipt(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        alpha, gamma = founders.alpha, founders.gamma
+        founders.cut_off(founders.beta)
+        with pytest.raises(ChainStands, match="another organisation's namespace"):
+            await gamma.apply()
+        answer = await alpha.channel.home.judge(gamma.node.peer, await proposal_of(gamma, used=1000))
+        assert (answer.reason, answer.receipt) == ("Forbidden", b"")
+        assert await founders.second.apply() is not None
+
+
+async def test_a_signer_s_refusal_leaves_the_outcome_unknown(tmp_path):
+    async def refuse(sender, payload):
+        return encode(ReceiptAnswer(reason="Forbidden", message="no"))
+
+    async with founded(tmp_path) as founders:
+        founders.cut_off(founders.beta)
+        handlers = founders.gamma.node.mesh._handlers
+        honest, handlers[RECEIPT] = handlers[RECEIPT], refuse
+        with pytest.raises(DeadlineExceeded):
+            await founders.alpha.apply()
+        handlers[RECEIPT] = honest
+        await asyncio.sleep(30)
+        assert founders.alpha.row() is not None
+
+
+async def test_a_quick_liar_does_not_make_a_returning_node_miss_a_write(tmp_path):
+    async def deny(sender, payload):
+        return encode(HeadsAnswer(heads=None))
+
+    async def answer_late(sender, payload):
+        await asyncio.sleep(0.05)
+        return await honest(sender, payload)
+
+    async with founded(tmp_path) as founders:
+        founders.cut_off(founders.alpha)
+        written = await founders.second.apply()
+        honest = founders.beta.node.mesh._handlers[HEADS]
+        founders.gamma.node.mesh._handlers[HEADS], founders.beta.node.mesh._handlers[HEADS] = deny, answer_late
+        await founders.go_on(for_s=0)
+        await founders.alpha.channel.catching_up.has_ledgers.wait()
+        assert essence(founders.alpha.row()) == essence(written)
