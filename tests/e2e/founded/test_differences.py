@@ -34,7 +34,9 @@ REASONS = {
         policy.notice_s""",
     "there are no organisations: any account may register, and all nodes write one namespace": """
         registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname
-        label.veil.dev/organisation""",
+        label.veil.dev/organisation namespace.labels""",
+    "its chain needs no node, and it has no organisations to sign in its place": """
+        policy.channel policy.channel_standby registry.channel""",
     "the nodes hide nothing from each other, so they lend whatever is free, unlimited": "lending.share veil/node/offers.py:1",
     "a person watches, so leases, pauses and an autoscaler's looks are short": """
         VEIL_PRESET veil/config.py:1 veil/dev/settings.py:1 veil/placement/settings.py:1 veil/node/parts/cluster_state.py:1

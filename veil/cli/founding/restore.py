@@ -1,7 +1,6 @@
 """Implements `veil node restore`."""
 
 from pathlib import Path
-from typing import BinaryIO
 
 import click
 
@@ -14,13 +13,13 @@ from veil.cli.founding.running import file_errors, run_interruptibly
     short_help="make this machine the node of a backup",
     epilog=examples({"replace a lost machine": "veil node restore node.backup --address veil2.clinic.example"}),
 )
-@click.argument("file", type=click.File("rb"))
+@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
 @click.option("--address", help="the IP address or name at which other members reach this machine (default: the backup's)")
 @click.option("--peer", "peers", metavar="PEER@HOST", multiple=True, help="a member from which to fetch the members' chain")
 @click.option("--no-systemd", is_flag=True, help="start plain processes instead of services")
 @directory_option
 @file_errors()
-def restore(file: BinaryIO, address: str | None, peers: tuple[str, ...], no_systemd: bool, directory: Path) -> None:
+def restore(file: str, address: str | None, peers: tuple[str, ...], no_systemd: bool, directory: Path) -> None:
     """Make this machine the node that `veil node backup` saved in FILE; - is the standard input. The old machine must stay off.
 
     The command checks the file and the machine, stores the node's files, and starts the services of a founded cluster. Settings
@@ -29,5 +28,7 @@ def restore(file: BinaryIO, address: str | None, peers: tuple[str, ...], no_syst
     from veil.cli.founding.restored_machine import RestoredMachine
     from veil.node_backup.archive import NodeBackup
 
-    machine = RestoredMachine(directory, NodeBackup.from_bytes(file.read()), None if address is None else ask_address(address))
+    with click.open_file(file, "rb") as opened:
+        backup = NodeBackup.from_bytes(opened.read())
+    machine = RestoredMachine(directory, backup, None if address is None else ask_address(address))
     run_interruptibly(machine.restore(peers, no_systemd=no_systemd))

@@ -69,6 +69,9 @@ class Two:
         self.used = self.silent
         self.is_one = False
 
+    def require_checked(self) -> None:
+        pass
+
     def current(self) -> "Named":
         return self.used
 

@@ -1,8 +1,6 @@
 """A node draws its secret reserve once, and keeps it whatever changes."""
 
-import os
-import re
-import subprocess
+import shutil
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
@@ -11,12 +9,12 @@ import pytest
 
 from veil.errors import ConfigInvalid
 from veil.node.free_room.secret_reserve import FILE, NO_RESERVE, SecretReserve, draw, load_reserve
+from veil.node_backup.contents import FileFate, fates_in
 from veil.types import Figures, Secret
 
 KEY = Secret(bytes(32))
 SIZE = Figures(cpu_milli=16_000, memory_bytes=62_500 << 20, disk_bytes=62_500 << 20, gpu_count=80)
 LARGER = replace(SIZE, cpu_milli=64_000, memory_bytes=256 << 30)
-PAGE = Path(__file__).parents[4] / "docs/how-to/look-after-a-node.md"
 
 
 def started(directory: Path, percent: int = 10, size: Figures = SIZE) -> SecretReserve:
@@ -50,15 +48,16 @@ def test_it_follows_neither_setting_nor_size(
 
 
 @pytest.mark.parametrize("is_drawn", [True, False], ids=["onto a larger machine", "from before the draw"])
-def test_the_manuals_backup_restores_it(tmp_path: Path, is_drawn: bool) -> None:
+def test_the_files_that_a_backup_saves_restore_it(tmp_path: Path, is_drawn: bool) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
     old.mkdir()
     for name in ("peer.key", "operator.key", "node.env"):
         (old / name).touch()
     started(old, 10 if is_drawn else 0)
-    for heading, directory in (("Back it up", old), ("Restore it", new)):
-        (block,) = re.findall(rf"# {heading}\n.*?```sh\n(.*?)```", PAGE.read_text(), re.DOTALL)
-        subprocess.run(["sh", "-ec", block], cwd=tmp_path, env=os.environ | {"VEIL_DIR": str(directory)}, check=True)
+    new.mkdir()
+    for name, fate in fates_in(old):
+        if fate is FileFate.SAVED:
+            shutil.copy(old / name, new)
     size = LARGER if is_drawn else replace(SIZE, memory_bytes=SIZE.memory_bytes - 4096)
     assert started(new, size=size) == started(old)
 

@@ -153,6 +153,7 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
 async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, stays_queued, pools):
     read, node = {}, Mock(**{"upkeep.writer": AsyncMock(), "work.placement.local.settings": LAN})
     node.work.placement.local.random.bytes = bytes
+    node.state.follower.standstill = None
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
     monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
