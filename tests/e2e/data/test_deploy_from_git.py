@@ -54,3 +54,4 @@ def test_a_failed_migration_keeps_the_old_version_until_the_revert(cluster: Clus
         assert not [text for text in (KEY, SECRET, b64encode(SECRET.encode()).decode()) if text in shown]
     finally:
         cluster.veil("delete", "gitsource", "shop")
+    eventually(lambda: not cluster.get("instances"), what="no replica left: later tests count them")
