@@ -187,7 +187,7 @@ def opens_unlisted(namespace: Obj | None) -> bool:
 def labels_of(workload: Obj) -> Mapping[str, str]:
     """Returns the labels that a workload's pods show, without those that tell the pods apart."""
     name = str(workload["metadata"]["name"])
-    shown = deployment_of(workload)["spec"]["template"]["metadata"].get("labels") or {}
+    shown = template_of(deployment_of(workload)).get("metadata", {}).get("labels") or {}
     fixed = {LABEL_WORKLOAD: name} | (dict.fromkeys((JOB_NAME, "job-name"), name) if ends(template_of(workload)) else {})
     if is_bare(workload.get("spec") or {}):  # `kubectl expose pod` selects by all of a Pod's labels
         generation = (workload["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION, "1")

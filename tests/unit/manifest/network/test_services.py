@@ -6,6 +6,7 @@ import pytest
 
 from veil.manifest.network.service_faults import fault_of
 from veil.manifest.network.services import Listed, PortCalled, WorkloadPorts, listed
+from veil.manifest.withheld import WITHHELD
 from veil.rollout.instance import new_instance
 from veil.types import TEMPLATE_GENERATION, Obj
 
@@ -35,6 +36,12 @@ OWN = Listed("db", (5432,), (WorkloadPorts("db", (5432,), (53,)),), udp_ports=(5
 def test_a_workload_with_ports_has_its_own_name() -> None:
     quiet, host = workload("quiet"), workload("host", {"containerPort": 80}, hostNetwork=True)
     assert listed([DB, quiet, host], []) == [OWN]
+
+
+def test_a_workload_whose_key_a_new_home_node_still_lacks_hides_no_other_name() -> None:
+    sealed = workload("sealed") | {"spec": {"replicas": 1}}
+    sealed["metadata"]["annotations"] = {WITHHELD: "template"}
+    assert listed([DB, sealed], []) == [OWN]
 
 
 def bare(workloads: list[Obj], *services: Obj) -> list[Listed]:
