@@ -41,6 +41,10 @@ class View(Protocol):
         """The last that the chain gave it, be it deleted since; 0 for none that is known."""
         ...
 
+    def life_block(self, of: bytes) -> int:
+        """Returns the block in which the namespace took a deleted one's name; 0 if it did not."""
+        ...
+
 
 @dataclass(frozen=True, slots=True)
 class ObjectChange:
@@ -146,7 +150,9 @@ def _block_of(change: ObjectChange | Row, block: int, *, standby: bool) -> int:
 
 
 def is_recorded(row: Row, view: View) -> bool:
-    """True if the chain says all that ``row`` says, or something newer."""
+    """True if the chain says all that ``row`` says, or something newer, such as a new namespace of that name."""
+    if row.template_block < view.life_block(row.object_id):
+        return True
     key = (row.kind, ObjectId(row.object_id))
     if (anchored := view.anchored_object(*key)) is not None:
         return bool(anchored.envelope) and view.object(*key) == anchored

@@ -45,15 +45,19 @@ class Ahead:
         anchored: Mapping[Key, ObjectRow],
         ended: Callable[[Key], int],
         owner_in: Callable[[ObjectRow], Address],
+        life_block: Callable[[bytes], int],
     ) -> Collection[Key]:
         """Finds out what counts of the objects ``touched`` (None: of all), and returns those that it looked at.
 
-        ``ended`` gives the last generation of an object that the chain has deleted.
+        ``ended`` gives the last generation of an object that the chain has deleted. A row from before its namespace's
+        ``life_block`` was left by an earlier namespace of that name.
         """
         keys = list(self._rows | self.shown) if touched is None else touched
         for key in keys:
             row = self._rows.get(key)
-            if row is not None and (_is_newer(row, anchored[key]) if key in anchored else row.generation > ended(key)):
+            if row is None or row.template_block < life_block(row.object_id):
+                self.shown.pop(key, None)
+            elif _is_newer(row, anchored[key]) if key in anchored else row.generation > ended(key):
                 self.shown[key] = self._as_shown(row, anchored, owner_in)
             else:
                 self.shown.pop(key, None)

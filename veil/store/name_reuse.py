@@ -8,7 +8,7 @@ and store without it. Lowering the least version afterwards changes nothing, or 
 from dataclasses import astuple, dataclass
 
 from veil.store.rows import ObjectRow
-from veil.store.tables import DELETED, LIVES, Row, Tables
+from veil.store.tables import DELETED, LIFE_BLOCKS, LIVES, Row, Tables
 from veil.types import namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import sha256
@@ -65,6 +65,7 @@ def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
         for kind, object_id, *_ in held:
             tables.erase(DELETED, kind, object_id, block=block)
     tables.write(LIVES, (namespace, *astuple(life)), block=block)
+    tables.write(LIFE_BLOCKS, (namespace, block), block=block)
 
 
 def _last_owners(deleted: list[Row]) -> set[str]:

@@ -46,6 +46,7 @@ from veil.store.tables import (
     ENDED,
     EPOCHS,
     IMAGES,
+    LIFE_BLOCKS,
     LIVES,
     LOG,
     MANIFESTS,
@@ -299,6 +300,7 @@ class Projection:
                 self._objects,
                 self._ended,
                 self._owner_in,
+                self.life_block,
             )
         for kind, of in (*touched, *ahead):
             if (row := self.object(kind, of)) == self._by_kind[kind].get(of):
@@ -364,6 +366,11 @@ class Projection:
     def life(self, of: bytes) -> NamespaceLife:
         """Returns the present or last life of the namespace with which the id ``of`` begins."""
         return self._once(LIVES.name, namespace_of(of), lambda: life_from(self._tables.read(LIVES, namespace_of(of))))
+
+    def life_block(self, of: bytes) -> int:
+        """Returns the block in which that life began; 0 for a first life."""
+        row = self._once(LIFE_BLOCKS.name, namespace_of(of), lambda: self._tables.read(LIFE_BLOCKS, namespace_of(of)))
+        return row[1] if row else 0
 
     def decision_limit(self, namespace: NamespaceId) -> int:
         """Decisions of one key epoch that ``namespace`` may use: its own limit, else everybody's; 0 for none."""

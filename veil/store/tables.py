@@ -74,10 +74,13 @@ DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_
 LIVES = Table("lives", ("namespace", "name", "generation", "line", "before"), 1)
 """The present lives of namespaces that took a deleted one's name (:mod:`veil.store.name_reuse`)."""
 
+LIFE_BLOCKS = Table("life_blocks", ("namespace", "block"), 1)
+"""The blocks in which those lives began."""
+
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS, ORGANISATION_RECORDS, COUNCIL)
-_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES)
+_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED, LIVES, LIFE_BLOCKS)
 _ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
 TABLES = {table.name: table for table in (*_ALL, NOTICES, ADDRESS_BLOCKS)}
 

@@ -43,6 +43,9 @@ class World:
             return None
         return object_row(object_id, row.generation, row.envelope, row.template_generation, row.template_block, row.template_seed)
 
+    def life_block(self, of: bytes) -> int:
+        return 0
+
     def anchored_generation(self, kind: int, object_id: ObjectId) -> int:
         row = self.anchored_object(kind, object_id)
         return row.generation if row else 0
