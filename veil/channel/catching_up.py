@@ -7,8 +7,9 @@ Nothing of it is believed before a majority of the home nodes has signed for tha
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 
+from veil.chain.transactions.batching import Batcher
 from veil.channel.authority import majority
 from veil.channel.checking import Checking
 from veil.channel.journal import ChannelJournal
@@ -65,8 +66,13 @@ class CatchingUp:
         self.confirm: Confirm = _no_receipt
         self.has_ledgers = asyncio.Event()
         """Is set by :meth:`after_absence`, and cleared when this node may have missed updates."""
+        self._has_given_up = False
+        self._checked = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
+
+    async def close(self) -> None:
+        await self._checked.close()
 
     # asking
 
@@ -79,6 +85,19 @@ class CatchingUp:
             await self._compare(random.choice(others))  # noqa: S311 - whoever it is
 
     async def after_absence(self) -> None:
+        """Fetches what a standby channel has certified. It also waits for slow organisations: the quickest may lie."""
+        await self._hear_majority(RETURN_MAX_S, others_s=ASK_DEADLINE_S)
+        self.has_ledgers.set()
+
+    async def before_transaction(self) -> None:
+        """Does so in one round trip, which simultaneous writes share: no clock tells a paused machine that it was away."""
+        await self._checked(None)
+
+    async def _check(self, writes: Sequence[None]) -> list[Exception | None]:
+        await self._hear_majority(RETURN_AGAIN_S if self._has_given_up else RETURN_MAX_S, others_s=0.0)
+        return list(writes)
+
+    async def _hear_majority(self, within_s: float, *, others_s: float) -> None:
         """Compares with so many organisations that one of them has each write which a standby channel has acknowledged."""
         seats = self._members.organisations()
         unheard = {seat.peer for seat in seats} - ({self._members.own} if not self._journal.is_new or len(seats) == 1 else set())
@@ -89,17 +108,19 @@ class CatchingUp:
 
         asked = [asyncio.create_task(hear(peer)) for peer in unheard - {self._members.own}]
         try:
-            async with asyncio.timeout(RETURN_MAX_S):
+            async with asyncio.timeout(within_s):
                 while len(unheard) - sum(task.done() for task in asked) >= majority(seats):
                     await asyncio.wait([task for task in asked if not task.done()], return_when=asyncio.FIRST_COMPLETED)
-            if asked:  # the quickest one may lie
-                await asyncio.wait(asked, timeout=ASK_DEADLINE_S)
+            if asked:
+                await asyncio.wait(asked, timeout=others_s)
+            self._has_given_up = False
         except TimeoutError:
-            log.warning("too few organisations say what was written during a standstill: this node goes by the chain")
+            if not self._has_given_up:
+                log.warning("too few organisations say what was written during a standstill: this node goes by the chain")
+            self._has_given_up = True
         finally:
             for task in asked:
                 task.cancel()
-        self.has_ledgers.set()
 
     async def _begin(self, others: list[PeerId]) -> None:
         """What this node may have signed before its journal was lost is at most the number after the newest that others know.

@@ -127,6 +127,7 @@ class Channel:
     async def close(self) -> None:
         await self._proposing.close()
         await self._spreading.close()
+        await self.catching_up.close()
         self._journal.close()
 
     async def _used(self, key: Key) -> int:

@@ -96,8 +96,11 @@ class ChannelJournal:
 
     def has_signed(self, update: Update) -> bool:
         """Whether its number was taken for exactly this update."""
-        row = self._database.execute("SELECT attested FROM signed WHERE namespace=?", (update.namespace,)).fetchone()
-        return row is not None and bool(row[0]) and decode(row[0], Attested).update == update
+        return self.last_signed(update.namespace) == update
+
+    def last_signed(self, namespace: NamespaceId) -> Update | None:
+        row = self._database.execute("SELECT attested FROM signed WHERE namespace=?", (namespace,)).fetchone()
+        return decode(row[0], Attested).update if row is not None and row[0] else None
 
     def signed(self) -> list[Attested]:
         """The newest that was signed in each namespace: whoever wrote it may have ended before it was certified."""

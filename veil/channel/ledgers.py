@@ -7,7 +7,7 @@ from veil.channel.journal import ChannelJournal
 from veil.channel.ledger import Key, Ledger
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Address, Generation, NamespaceId, ObjectId
+from veil.types import Address, Generation, NamespaceId, ObjectId, namespace_of
 from veil.wire.channel import Attested, LedgerHead, Row
 from veil.wire.codec import digest
 
@@ -31,6 +31,13 @@ class Ledgers:
     def of(self, namespace: NamespaceId) -> Ledger:
         """An empty one where nothing was certified yet."""
         return self._known.get(namespace) or Ledger(namespace)
+
+    def half_signed(self, key: Key) -> int:
+        """Returns the object's generation in an update that this node has signed and another could complete; 0 for none."""
+        update = self._journal.last_signed(namespace_of(key[1]))
+        if update is None or update.number <= self.of(update.namespace).number:
+            return 0
+        return next((row.generation for row in update.rows if (row.kind, row.object_id) == key), 0)
 
     def all(self) -> list[Ledger]:
         return list(self._known.values())

@@ -13,7 +13,7 @@ from veil.channel.drafting import ObjectChange, draft
 from veil.channel.ledger import Key
 from veil.channel.state import ChannelState
 from veil.errors import Refused, VeilError
-from veil.types import Generation, NamespaceId, namespace_of
+from veil.types import Generation, NamespaceId, ObjectId, namespace_of
 from veil.wire.channel import ROWS_MAX, Attested, Row
 
 log = logging.getLogger(__name__)
@@ -102,6 +102,8 @@ class Proposing:
             for rows, outcomes in own.items():
                 if self._ledgers.of(namespace).has(rows):
                     return outcomes
+            if self._members.is_standby and any(self._may_have_counted(rows) for rows in own):
+                raise TooFewReceipts("other writers have changed the same objects meanwhile")
             drafted = draft(
                 self._ledgers.of(namespace),
                 changes,
@@ -122,6 +124,12 @@ class Proposing:
             except LedgerBehind as error:
                 await self._catching_up.read(error.peer, namespace)
         raise TooFewReceipts("other writers use the same namespace all the time")
+
+    def _may_have_counted(self, proposed: tuple[Row, ...]) -> bool:
+        """True if another node may have helped these rows through before later updates replaced some."""
+        rows = self._ledgers.of(namespace_of(proposed[0].object_id)).rows
+        pairs = [(own, rows.get((own.kind, ObjectId(own.object_id)))) for own in proposed]
+        return all(now is not None and (now == own or now.generation > own.generation) for own, now in pairs)
 
     async def _helps(self, other: Attested) -> bool:
         """Whether another writer's update came to count."""

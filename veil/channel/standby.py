@@ -6,7 +6,8 @@ A standby channel differs from one that is always on in four ways.
   nor a machine that is cut off certifies anything, and a namespace needs no particular machine.
 - Only a namespace's owners write. Another organisation could keep its update back until its right is revoked, and its new
   objects would count as the owner's.
-- Each standstill has its own series of numbers, so no honest node completes a half-signed update after it.
+- Each standstill has its own series of numbers, so no honest node completes a half-signed update after it. A signer that
+  kept its receipt back could, so the object's next transaction takes a higher generation.
 - The chain gets every object under the generation that it has, and every deletion (:meth:`Settling.record`).
 """
 
@@ -66,9 +67,9 @@ class Standby:
 
     def next_generation(self, row: ObjectRow) -> int:
         """Returns the generation that a change of ``row`` gets now."""
-        if self._standstill() is None:
-            return row.generation + 1
         key = row.kind, row.object_id
+        if self._standstill() is None:
+            return max(row.generation, self._ledgers.half_signed(key)) + 1
         return on_standby(self._projection.last_generation(*key), self._projection.anchored_generation(*key))
 
     async def apply_object(
@@ -115,10 +116,12 @@ class Standby:
             await self._settling.record(before)
         self._check_ending(change)
         generation = change.expected
-        if change.envelope:
+        if (half_signed := self._ledgers.half_signed(change.key)) > self._projection.anchored_generation(*change.key):
+            generation = await self._settling.overtake(half_signed, change, finalizers)
+        elif change.envelope:
             generation = await self._chain.apply_object(*change.key, change.expected, change.envelope, finalizers=finalizers)
-        else:
-            await self._chain.delete_object(*change.key, change.expected)
+        if not change.envelope:
+            await self._chain.delete_object(*change.key, generation)
         after = self._ledger_row(change)
         if after is not None and after != before and after.generation > generation:
             raise stale(change, after.generation)  # the last write of a standstill has arrived meanwhile, and counts
@@ -166,6 +169,7 @@ class Standby:
     async def _until_current(self, kind: int, object_id: ObjectId) -> None:
         """Waits until the node knows what was written in its absence. Raises ChainUnavailable."""
         if self._catching_up.has_ledgers.is_set():
+            await self._catching_up.before_transaction()
             return
         await self._chain.object_state(kind, object_id)  # a node without its chain fails here, and does not wait
         try:

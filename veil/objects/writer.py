@@ -324,7 +324,7 @@ class ChainWriter:
 
         Also returns whether there is a demand to be seen.
 
-        Raises what keeps either from the chain, but for a demand that could not be sent now: a home node completes it.
+        Raises what keeps the object from the chain. Without its demand the change still counts, and a home node completes it.
         """
         if sealed is None or sealed.demand is None:
             return await self._objects.apply_object(kind, where, expected, data, finalizers=finalizers), False
@@ -337,10 +337,10 @@ class ChainWriter:
         return generation, await self._add(demand)
 
     async def _add(self, demand: DemandEnvelope) -> bool:
-        """Anchors the demand of an object that is on the chain; True if it is there, too. Raises Refused."""
+        """Anchors the demand of an object that is on the chain; True if it is there, too."""
         try:
             await self.demands.anchor(demand)
-        except Unavailable as error:
+        except (Unavailable, Refused) as error:
             log.warning("the demand of %s will be written later: %s", demand.object_id.hex()[:16], error.message)
             remark("its encrypted resources are not on the chain yet: a home node writes them soon, and replicas are placed then")
             return False

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.channel.standby.founders import STANDBY, essence, founded
+from tests.unit.channel.standby.founders import BLOCK_S, STANDBY, essence, founded
 from tests.unit.channel.world import HALF, NAMESPACE, SPACE, WEB, WORKLOAD, envelope
 from veil.chain.standstill import Standstill
 from veil.channel.catching_up import HEADS
@@ -259,3 +259,81 @@ async def test_a_quick_liar_does_not_make_a_returning_node_miss_a_write(tmp_path
         await founders.go_on(for_s=0)
         await founders.alpha.channel.catching_up.has_ledgers.wait()
         assert essence(founders.alpha.row()) == essence(written)
+
+
+async def test_a_paused_machine_that_missed_a_standstill_writes_nothing_that_the_channel_would_undo(tmp_path):
+    async with founded(tmp_path) as founders:
+        await founders.alpha.apply()
+        founders.alpha.see = lambda standstill: None
+        founders.cut_off(founders.alpha)
+        written = await founders.second.apply(1)
+        await founders.go_on(for_s=0)
+        with pytest.raises(Conflict):
+            await founders.alpha.delete()
+        await asyncio.sleep(30)
+        founders.assert_recorded(written)
+
+
+async def test_while_blocks_come_a_machine_that_is_alone_waits_for_the_others_only_once(tmp_path):
+    async with founded(tmp_path) as founders:
+        founders.cut_off(founders.alpha)
+        founders.ledger.go_on()
+        founders.alpha.see(None)
+        await founders.alpha.apply()
+        async with asyncio.timeout(2 * BLOCK_S):
+            assert await founders.alpha.apply(1) is not None
+
+
+@pytest.mark.parametrize("then", ["scaled", "changed", "deleted"])
+async def test_a_receipt_that_was_kept_back_undoes_no_later_write(tmp_path, then):
+    async def keep_back(sender, payload):
+        proposal = decode(payload, Attested)
+        receipt = await ChannelSignatures(31337, gamma.channel.address, gamma.node.signer).receive(proposal.update)
+        kept.append(replace(proposal, receipts=(*proposal.receipts, receipt)))
+        raise MeshUnavailable("lost")
+
+    async with founded(tmp_path) as founders:
+        alpha, gamma, kept = founders.alpha, founders.gamma, []
+        first = await alpha.apply()
+        founders.cut_off(founders.beta)
+        gamma.node.mesh._handlers[RECEIPT] = keep_back
+        with pytest.raises(DeadlineExceeded):
+            await alpha.apply(1)
+        await founders.go_on()
+        row = await (alpha.delete() if then == "deleted" else alpha.apply(2 * (then == "changed"), replicas=2))
+        await gamma.node.mesh.request(alpha.node.peer, CERTIFIED, encode(kept[0]))
+        await asyncio.sleep(60)
+        founders.assert_recorded(row)
+        assert then != "scaled" or row.template_generation == first.template_generation
+
+
+async def test_a_write_that_counted_and_was_replaced_is_not_reported_as_a_conflict(tmp_path):
+    async def overtaken(sender, payload):
+        handlers[RECEIPT] = honest
+        await second.channel._proposing.finish(decode(payload, Attested))
+        await second.apply(2)
+        return await honest(sender, payload)
+
+    async with founded(tmp_path) as founders:
+        second, handlers = founders.second, founders.beta.node.mesh._handlers
+        founders.cut_off(founders.gamma)
+        honest, handlers[RECEIPT] = handlers[RECEIPT], overtaken
+        with pytest.raises(DeadlineExceeded):
+            await founders.alpha.apply(1)
+
+
+async def test_what_a_deleted_namespace_left_in_the_channel_is_not_the_next_owner_s(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        alpha, beta = founders.alpha, founders.beta
+        space = alpha.projection.object(NAMESPACE, SPACE)
+        with pytest.raises(DeadlineExceeded):
+            await founders.caught(alpha.switch.delete_object(NAMESPACE, SPACE, space.generation), founders.gamma)
+        await alpha.apply()
+        await founders.go_on()
+        await beta.switch.apply_object(NAMESPACE, SPACE, 0, space.envelope)
+        await asyncio.sleep(60)
+        founders.assert_recorded(None)
+        row = await beta.apply(1)
+        await asyncio.sleep(60)
+        assert row.generation == 1
+        founders.assert_recorded(row)
