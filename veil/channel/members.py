@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from veil.channel.authority import Authority, Seat, majority, organisation_seats
+from veil.mesh.aside import standing_aside
 from veil.mesh.ports import Mesh, PeerState
 from veil.store.projection import Projection
 from veil.types import NamespaceId, PeerId, namespace_object_id
@@ -77,7 +78,7 @@ class Members:
 
     def settler(self, namespace: NamespaceId) -> PeerId | None:
         """Who writes to the chain what a channel leaves: the first that is alive and may, home nodes before others."""
-        standing, alive = Authority(self._projection, self.block), self.alive()
+        standing, alive = Authority(self._projection, self.block), set(self.alive()) - standing_aside(self._mesh.members())
         homes = [seat.peer for seat in standing.seats(namespace) if seat.peer in alive]
         for peer in (*homes, *sorted(alive)):
             row = self._projection.node(peer)

@@ -30,7 +30,7 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
     record = layout.existing()
     off = [node.name for node in record.nodes if not runs(record, node.name)]
     if off and layout.has_members_chain:
-        steps.note(f"{name} is started, but the members' chain makes no blocks without {' and '.join(off)}")
+        steps.note(f"{name} is started, but the members' chain may wait for {' and '.join(off)}")
         steps.note(f"`{layout.command('start')}` starts all machines, and waits until they are ready")
         return
     lonely = len(record.nodes) - len(off) == 1

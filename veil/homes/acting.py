@@ -1,7 +1,8 @@
 """One home node acts for a namespace, so that two do not overwrite each other: the first in ``homePeers`` that is alive.
 
 Each node decides this alone, and nodes of all releases prefer the same order. A home node is alive while the registry has it as a
-member and SWIM has not found it dead or gone. So a suspect keeps its work, and a node that starts takes nothing over.
+member and SWIM has not found it dead or gone. So a suspect keeps its work, and a node that starts takes nothing over. A node
+that stands aside comes last.
 
 SWIM never declares a member dead that it has not heard, as happens when a cluster restarts without it. A node passes over such a
 member after :data:`UNHEARD_MAX_S`, but only in company that could have declared it dead: a node that is cut off keeps waiting.
@@ -17,6 +18,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from veil.manifest.withheld import withheld_from
+from veil.mesh.aside import standing_aside
 from veil.mesh.ports import Member, Mesh, PeerState
 from veil.mesh.swim.roster import accusers_for_death
 from veil.store.projection import Projection
@@ -50,6 +52,7 @@ class ActingHome:
         self._unheard_since_s: dict[PeerId, float] = {}
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
         """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
+        self._aside: set[PeerId] = set()
 
     def of(self, namespace: NamespaceId, needs: ReleaseFeature | None = None) -> PeerId | None:
         """Returns the home node that acts now; None while none is alive that has the feature ``needs``."""
@@ -62,7 +65,8 @@ class ActingHome:
         """
         if (seen := self._mesh.members()) != self._members[0]:
             self._members = seen, {member.peer: member for member in seen}
-        for peer in homes:
+            self._aside = standing_aside(seen)
+        for peer in sorted(homes, key=lambda home: home in self._aside):
             member = self._members[1].get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
             is_silent = _is_unheard(member) and not member.metadata
             if self._is_alive(member) and (

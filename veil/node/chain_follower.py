@@ -57,6 +57,8 @@ class ChainFollower:
         self._steady: tuple[float, float] | None = None
         """How far the blocks' timestamps are ahead of the monotonic clock when they come, and since when that is so."""
         self.judge_live: Callable[[], bool] = lambda: False
+        self.judge_away: Callable[[], str] = str
+        """Says why the last look at the chain failed, long before that is a :attr:`problem`; empty if it did not."""
         self.caught_up = False
         """Whether the projection has once been where the chain was: before that, absence from it means nothing."""
 

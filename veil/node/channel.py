@@ -71,18 +71,18 @@ class ChannelSwitch:
         self._settling: LevelLoop | None = None
 
     @property
-    def _is_standby(self) -> bool:
+    def is_standby(self) -> bool:
         return self.is_on and has_standby_channel(self._projection.policy())
 
     @property
     def has_ledgers(self) -> bool:
-        """False while this node, after its start or a standstill that it spent cut off, fetches what the others wrote."""
+        """False while this node, after its start, an absence or a standstill that it spent cut off, fetches the ledgers."""
         return not self._was_apart or self._is_current
 
     @property
     def _is_current(self) -> bool:
         """The same, but also False for a moment after every other standstill."""
-        return self._channel is None or not self._is_standby or self._channel.catching_up.has_ledgers.is_set()
+        return self._channel is None or not self.is_standby or self._channel.catching_up.has_ledgers.is_set()
 
     async def catch_up(self) -> None:
         """Returns once :attr:`has_ledgers` is true. The projection must have reached the chain's head."""
@@ -119,7 +119,7 @@ class ChannelSwitch:
             self._channel = None
         if self._channel is None and (address := named or self._left_over()):
             self._channel = self._begin(Address(address))
-        if self._channel is not None and self._is_standby and self._caught_up():
+        if self._channel is not None and self.is_standby and self._caught_up():
             self._follow_standstill(self._channel)
 
     def _follow_standstill(self, channel: Channel) -> None:
@@ -129,12 +129,21 @@ class ChannelSwitch:
         elif not has_ended and self._is_current:
             self._was_apart = False
         if has_ended or (self._returning is None and not self._is_current):
-            if self._returning is not None:
-                self._returning.cancel()
-                self._tasks.remove(self._returning)
-            channel.catching_up.has_ledgers.clear()
-            self._returning = asyncio.create_task(self._return(channel, LAST_WRITES_S if has_ended else 0.0))
-            self._tasks.append(self._returning)
+            self._fetch_ledgers(channel, LAST_WRITES_S if has_ended else 0.0)
+
+    def note_return(self) -> None:
+        """Fetches the ledgers after an absence, in which a standstill may have come and gone unseen."""
+        if self._channel is not None and self._caught_up():
+            self._was_apart = True
+            self._fetch_ledgers(self._channel, 0.0)
+
+    def _fetch_ledgers(self, channel: Channel, after_s: float) -> None:
+        if self._returning is not None:
+            self._returning.cancel()
+            self._tasks.remove(self._returning)
+        channel.catching_up.has_ledgers.clear()
+        self._returning = asyncio.create_task(self._return(channel, after_s))
+        self._tasks.append(self._returning)
 
     async def _return(self, channel: Channel, after_s: float) -> None:
         await asyncio.sleep(after_s)
@@ -195,7 +204,7 @@ class ChannelSwitch:
                 await channel.sync()
 
     async def _anchor(self, channel: Channel) -> None:
-        if self._is_standby and (channel.stands() or not channel.ledgers.all()):
+        if self.is_standby and (channel.stands() or not channel.ledgers.all()):
             return
         if self._caught_up() and channel.address == self._named():
             await channel.anchoring.sync()
@@ -223,14 +232,14 @@ class ChannelSwitch:
         """Returns the generation that a change of ``row`` is expected to get now."""
         if self._channel is None:
             return row.generation + 1
-        if self._is_standby:
+        if self.is_standby:
             return self._channel.standby.next_generation(row)
         return (in_channel if self.is_on else on_chain)(self._projection.last_generation(row.kind, row.object_id))
 
     def _objects(self) -> Objects:
         if self._channel is None:
             return self._chain
-        if not self._is_standby:
+        if not self.is_standby:
             return self._channel.writing if self.is_on else self._channel.settling
         self.look()
         return self._channel.standby

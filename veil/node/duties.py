@@ -87,6 +87,7 @@ class Duties:
             once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             Periodic("health", self._sync_health, HEALTH_S),
+            Periodic("own absence", self._sync_absence, GLANCE_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
             Periodic("API's certificate", parts.base.endpoint.renew, certificates.LOOK_S),
             Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.LOOK_S),
@@ -148,6 +149,10 @@ class Duties:
             )
         capacity.off_duty = off_duty
         self._parts.work.draining.sync(off_duty=off_duty)
+
+    async def _sync_absence(self) -> None:
+        self._parts.health.absence.look()
+        self._parts.upkeep.membership.announce()
 
     async def _sync_images(self) -> None:
         """Members are told once the list that the registry names is here."""

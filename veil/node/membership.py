@@ -27,7 +27,7 @@ from veil.wire.forms import least_version_hint
 from veil.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
 from veil.wire.offers import NodeOffers
 from veil.wire.policy import least_version_in, reads_extensible
-from veil.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees
+from veil.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, PresenceOfOneWhoStandsAside
 from veil.wire.scalars import LABELS_MAX
 from veil.wire.signed import sign
 
@@ -57,6 +57,7 @@ class Introduction:
     """Returns which policy the node applies."""
     abstains: Callable[[], int] = int
     """Returns the key epoch in which the node can check no decision, 0 for none."""
+    stands_aside: Callable[[], bool] = bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,6 +107,7 @@ class Membership:
         self._local = where.local
         self._agreed = introduction.agreed
         self._abstains = introduction.abstains
+        self._stands_aside = introduction.stands_aside
         self._allowed: tuple[dict[PeerId, tuple[str, ...]], Mapping[PeerId, str]] | None = None
         self._presence = b""
         self._up_to_date: tuple[NodeInfo | None, NodeInfo, bytes] | None = None
@@ -120,14 +122,16 @@ class Membership:
         if (allowed, organisations) != self._allowed:
             self._mesh.allow(dict(allowed), organisations)
             self._allowed = allowed, organisations
-        self._announce()
+        self.announce()
         await self._publish()
 
-    def _announce(self) -> None:
+    def announce(self) -> None:
+        """Tells the members a changed presence. Unlike :meth:`sync`, it never waits for the chain."""
         dialled = cast(Dialled, judge(self._mesh.reach(), peer_id_text).reason)
         agrees = PresenceOfOneWhoAgrees(version=__version__, dialled=dialled, agreed=self._agreed())
-        epoch = self._abstains()
-        presence = encode(PresenceOfOneWhoAbstains(**structs.asdict(agrees), abstains=epoch) if epoch else agrees)
+        epoch, stands_aside = self._abstains(), self._stands_aside()
+        form = PresenceOfOneWhoStandsAside if stands_aside else PresenceOfOneWhoAbstains
+        presence = encode(form(**structs.asdict(agrees), abstains=epoch) if epoch or stands_aside else agrees)
         if presence != self._presence:
             self._mesh.set_metadata(presence)
             self._presence = presence

@@ -168,6 +168,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
     )
     base.chain.heed(watch.standstill)
     state.follower.judge_live = watch.is_live
+    state.follower.judge_away = lambda: watch.failure
     await watch.run()
 
 

@@ -1,5 +1,6 @@
 """Tells placement which nodes are gone and which abstain from decisions, as the mesh reports it."""
 
+from veil.mesh.aside import standing_aside
 from veil.mesh.ports import Mesh, PeerState
 from veil.types import Clock, PeerId
 from veil.wire.compatibility import ReleaseFeature
@@ -17,13 +18,21 @@ class MeshLiveness:
         self._clock = clock
         self._asked_s = float("-inf")
         self._here: set[PeerId] = set()
+        self._aside: set[PeerId] = set()
 
     def gone(self, peer: PeerId) -> bool:
-        if (now := self._clock.monotonic_s()) - self._asked_s > MEMBERS_AGE_S:
-            self._asked_s = now
-            states = (PeerState.DEAD, PeerState.LEFT)
-            self._here = {member.peer for member in self._mesh.members() if member.state not in states}
+        self._look()
         return peer not in self._here
+
+    def stands_aside(self, peer: PeerId) -> bool:
+        self._look()
+        return peer in self._aside
+
+    def _look(self) -> None:
+        if (now := self._clock.monotonic_s()) - self._asked_s > MEMBERS_AGE_S:
+            self._asked_s, members = now, self._mesh.members()
+            self._here = {member.peer for member in members if member.state not in (PeerState.DEAD, PeerState.LEFT)}
+            self._aside = standing_aside(members)
 
     def abstains(self, peer: PeerId) -> int:
         """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""

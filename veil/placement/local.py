@@ -111,8 +111,12 @@ class Local:
         return self._record_number
 
     def is_gone(self, peer: PeerId) -> bool:
-        """True if the mesh calls ``peer`` gone and this node's own probes agree. A node is never gone to itself."""
-        return peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer)
+        """True if ``peer`` stands aside, or is another node that the mesh calls gone and that answers no probe."""
+        return self.liveness.stands_aside(peer) or (peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer))
+
+    def seems_gone(self, peer: PeerId) -> bool:
+        """The same without probes, for choices that a false report cannot make unsafe."""
+        return self.liveness.gone(peer) or self.liveness.stands_aside(peer)
 
     def may_act(self, peer: PeerId, shard: Shard, term: Term) -> bool:
         """True if ``peer`` is one of the shard's coordinators in ``term``, and all ranks above it are gone."""

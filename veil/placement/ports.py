@@ -309,6 +309,10 @@ class Liveness(Protocol):
         """True if ``peer`` is DEAD, LEFT, or not a member at all."""
         ...
 
+    def stands_aside(self, peer: PeerId) -> bool:
+        """True if ``peer`` says itself that it only keeps its replicas (:mod:`veil.mesh.aside`)."""
+        ...
+
     def abstains(self, peer: PeerId) -> int:
         """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
         ...

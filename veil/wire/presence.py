@@ -53,7 +53,11 @@ class PresenceOfOneWhoAbstains(PresenceOfOneWhoAgrees, frozen=True, tag="veil/pr
     """The key epoch in which the member abstains."""
 
 
-FORMS = (PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, Presence)
+class PresenceOfOneWhoStandsAside(PresenceOfOneWhoAbstains, frozen=True, tag="veil/presence.4"):
+    """Says that a node lacks its chain or its disk, so that others do its work for the cluster (:mod:`veil.mesh.aside`)."""
+
+
+FORMS = (PresenceOfOneWhoStandsAside, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, Presence)
 
 
 def read_presence(metadata: bytes) -> Presence | None:

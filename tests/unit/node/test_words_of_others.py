@@ -119,6 +119,7 @@ FREE = {
     "PossessionProof.operator": COMPARED,
     "Presence.version": PEOPLE,
     "PresenceOfOneWhoAbstains.version": PEOPLE,
+    "PresenceOfOneWhoStandsAside.version": PEOPLE,
     "PresenceOfOneWhoAgrees.version": PEOPLE,
     "Reached.reached": COMPARED,
     "Reached.tried": COMPARED,

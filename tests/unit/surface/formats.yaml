@@ -392,3 +392,4 @@ messages:
     veil/presence.1: "0abdf21"
     veil/presence.2: "d3750ac"
     veil/presence.3: "d63b80b"
+    veil/presence.4: "0.9.0"

@@ -60,6 +60,8 @@ class StandstillWatch:
         self._standstill: Standstill | None = None
         self._looked_s = self._live_s = -math.inf
         self._reported_block: int | None = None
+        self.failure = ""
+        """Says why the last look showed nothing current; empty if it did."""
 
     def standstill(self) -> Standstill | None:
         """Returns the standstill while the projection is at its block, so the next block ends it at once."""
@@ -79,7 +81,8 @@ class StandstillWatch:
                     self._standstill = await (self._ask_service() if self._has_service else self._ask_endpoint())
                 self._looked_s = self._clock.monotonic_s()
             except (VeilError, OSError) as error:
-                log.debug("whether the chain stands is not known: %s", error)
+                self.failure = f"whether the chain stands is not known: {error}"
+                log.debug("%s", self.failure)
             self._report()
             await asyncio.sleep(REST_S if self._has_service or self.standstill() else LOOK_S)
 
@@ -98,6 +101,7 @@ class StandstillWatch:
 
     async def _ask_service(self) -> Standstill | None:
         asked_s, status = self._clock.monotonic_s(), await chain_status(self._directory)
+        self.failure = "its chain catches up" if status.catching_up and not status.is_stopped else ""
         connected = sum(validator.is_connected for validator in status.validators)
         if status.is_stopped or status.catching_up or connected < status.needed:
             self._live_s = -math.inf
@@ -107,7 +111,9 @@ class StandstillWatch:
 
     async def _ask_endpoint(self) -> Standstill | None:
         newest = self._newest()
-        if not await self._blocks.stands_at(newest):
+        stands = await self._blocks.stands_at(newest)
+        self.failure = ""
+        if not stands:
             return None
         unheard = _unheard(self._projection, self._mesh)
         names = [row.shown for row in self._projection.organisations() if row.name and row.id in unheard]

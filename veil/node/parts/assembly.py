@@ -71,11 +71,12 @@ def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     circles.placement = work.placement
     protocols = make_protocols(base, state, work, circles)
     circles.viewing = protocols.viewing
-    upkeep = make_upkeep(base, state, keys, work)
+    upkeep = make_upkeep(base, state, keys, work, circles)
     traffic = make_traffic(base, state, work)
     core = CoreParts(circles, base, state, keys, work, protocols, upkeep, traffic)
     capabilities = _make_capabilities(core)
     health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
+    circles.absence = health.absence
     listeners = make_listeners(core, capabilities, health, words)
     circles.channel, circles.api = upkeep.channel, listeners.api
     return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)

@@ -7,6 +7,7 @@ from functools import partial
 
 from veil.api.server import ApiServer
 from veil.node.channel import ChannelSwitch
+from veil.node.conditions.absence import NodeAbsence
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.loop import LevelLoop
 from veil.node.peers.viewing import Viewing
@@ -46,6 +47,7 @@ class Circles:
     placement: PlacementService
     viewing: Viewing
     channel: ChannelSwitch
+    absence: NodeAbsence
     api: ApiServer
     loops: dict[str, LevelLoop]
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT
 from veil.node.conditions import checks
+from veil.node.conditions.absence import NodeAbsence
 from veil.node.conditions.disk import DiskCheck
 from veil.node.conditions.funds import Funds
 from veil.node.conditions.health import Condition, NodeHealth
@@ -31,6 +32,7 @@ class Health:
     """The conditions, in the order in which they are shown."""
     funds: Funds
     disk: DiskCheck
+    absence: NodeAbsence
     conditions: NodeHealth
     events: NodeEvents
     readiness: Readiness
@@ -100,6 +102,12 @@ def make_health(
         table=table,
         funds=funds,
         disk=disk,
+        absence=NodeAbsence(
+            base.clock,
+            has_standby=lambda: upkeep.channel.is_standby,
+            trouble=lambda: disk.problem or state.follower.problem or state.follower.judge_away(),
+            returned=upkeep.channel.note_return,
+        ),
         conditions=conditions,
         events=NodeEvents(state.store, state.reports.events),
         readiness=Readiness(lambda: conditions.found),

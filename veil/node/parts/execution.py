@@ -55,7 +55,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
     strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
     exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers, lambda: base.lending.share is not None)
     placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
-    placement.local.has_ledgers = lambda: circles.channel.has_ledgers
+    placement.local.has_ledgers = lambda: circles.channel.has_ledgers and not circles.absence.has_slept
     draining = Draining(
         placement,
         name=state.viewpoint.name,

@@ -13,6 +13,7 @@ from veil.node.child_logs import CONTROLLERS_LOG
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
+from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -49,7 +50,7 @@ class Upkeep:
     membership: Membership
 
 
-def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution) -> Upkeep:
+def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: Circles) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
     mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
@@ -99,7 +100,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         ),
         claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
         replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),
-        membership=_membership(base, state, keys, work),
+        membership=_membership(base, state, keys, work, circles),
     )
 
 
@@ -144,7 +145,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     )
 
 
-def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution) -> Membership:
+def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: Circles) -> Membership:
     def agreed() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
         root = work.allowed_images.root
@@ -165,6 +166,7 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             taints=dict(settings.taints),
             agreed=agreed,
             abstains=lambda: keys.epochs.abstains,
+            stands_aside=lambda: circles.absence.stands_aside,
         ),
         where=MeshAddresses(addresses=lambda: state.mesh.published, bootstrap=base.bootstrap, local=state.is_local),
     )

@@ -18,6 +18,7 @@ from veil.identity import peer_id_text
 from veil.manifest.ending import is_to_end
 from veil.manifest.network.node_ports import OPENS
 from veil.manifest.network.services import node_ports_of, opens_unlisted
+from veil.mesh.aside import standing_aside
 from veil.mesh.ports import PeerState
 from veil.node.instances import name_conditions
 from veil.node.instances.holders import Holders
@@ -296,7 +297,8 @@ class ServiceDirectory:
             self._heard[name] = _Heard(answer.services, ticket, answer.policies, runners=runners)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
-        for home in (home for home in homes if home in alive):
+        aside = standing_aside(self._mesh.members())
+        for home in sorted((home for home in homes if home in alive), key=lambda home: home in aside):
             try:
                 heard = await self._fetch(home, namespace, before)
             except VeilError as error:

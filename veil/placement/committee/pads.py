@@ -151,7 +151,7 @@ class HeldPads:
 
     def _fetch_of(self, batch: Digest) -> FetchContent:
         """Names every node that claims to have made the batch; the other members where all of those are gone."""
-        makers = [maker for maker, named in self._wanted if named == batch and not self.local.liveness.gone(maker)]
+        makers = [maker for maker, named in self._wanted if named == batch and not self.local.seems_gone(maker)]
         return FetchContent(batch, tuple(makers or sorted(self.local.committee())), size_bytes=BATCH_BYTES)
 
     def on_content(self, batch: Digest, content: bytes | None) -> Effects:

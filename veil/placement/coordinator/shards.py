@@ -155,13 +155,13 @@ class Shards:
                 watch.heard_since_s = max(watch.heard_since_s, now)
         self._roll.look(cut_off=cut_off)
         is_alone = self.local.is_left_alone()
-        gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.liveness.gone(peer)}
+        gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.seems_gone(peer)}
         self._gone_since_s = {peer: self._gone_since_s.get(peer, now) for peer in gone}
         if cut_off and self.local.standby.stands and self.local.standby.signs():
             self._behind_until_s = now + self.local.settings.lease_s / 2
-        has_ledgers = now >= self._behind_until_s and self.local.has_ledgers()
+        is_able = now >= self._behind_until_s and self.local.has_ledgers() and not self.local.is_gone(self.local.peer)
         for shard, watch in self._watches.items():
-            acts = has_ledgers and shard in self._above and self._should_act(self._above[shard], now)
+            acts = is_able and shard in self._above and self._should_act(self._above[shard], now)
             if acts and watch.acting_since_s is None:
                 watch.acting_since_s, watch.acting_since_block = now, self.local.view.finality("latest")
                 self.listen(shard)

@@ -83,7 +83,7 @@ class Countersignatures:
         ranks = self.local.ranking.coordinators(shard, self.local.ranking.term())
         if not self.local.standby.signs() or self.local.peer not in ranks:
             return []
-        return [peer for peer in ranks if self._may_second(peer) and not self.local.liveness.gone(peer)]
+        return [peer for peer in ranks if self._may_second(peer) and not self.local.seems_gone(peer)]
 
     def obstacle(self, found: Anchored, keys: Sequence[ReplicaKey]) -> str:
         """Returns why these replicas can get no node while the chain stands; empty if they can. A round would be wasted."""

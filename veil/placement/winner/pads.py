@@ -103,7 +103,7 @@ class OwnPads:
         if parts is None or not parts.encryptor.uses_pads:
             return ""
         own = [batch for batch in self._batches if batch.epoch == parts.key_epoch.epoch]
-        present = {peer for peer in self._seen.intersection(parts.key_epoch.committee) if not self.local.liveness.gone(peer)}
+        present = {peer for peer in self._seen.intersection(parts.key_epoch.committee) if not self.local.seems_gone(peer)}
         is_able = len(present) >= parts.key_epoch.threshold
         if any(self._is_held(batch, parts) or not (is_able or self._is_waited_for(batch, parts)) for batch in own):
             return ""
@@ -222,7 +222,7 @@ class OwnPads:
     def _lacking(self, batch: _Batch, parts: EpochParts) -> list[PeerId]:
         """Returns members that are there and do not hold it."""
         committee = {PeerId(peer) for peer in parts.key_epoch.committee}
-        return [peer for peer in sorted(committee - batch.holders.keys()) if not self.local.liveness.gone(peer)]
+        return [peer for peer in sorted(committee - batch.holders.keys()) if not self.local.seems_gone(peer)]
 
     def _ask(self, batch: _Batch, parts: EpochParts) -> Effects:
         lacking = self._lacking(batch, parts)

@@ -300,6 +300,9 @@ class Blind:
     def gone(self, peer):
         return peer == self._peer or self._gone(peer)
 
+    def stands_aside(self, peer):
+        return False
+
     def abstains(self, peer):
         return 0
 

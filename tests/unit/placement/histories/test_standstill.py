@@ -143,6 +143,25 @@ def test_a_holder_that_hears_no_node_goes_on_while_its_idle_chain_could_make_a_b
     assert bool(world.runs[0]) is is_live
 
 
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("says_so", [True, False])
+def test_a_founder_without_its_chain_keeps_its_replicas_and_hinders_no_other_if_it_stands_aside(says_so):
+    world = founded()
+    hindered, kept, read = world.nodes[2], set(world.runs[2]), world.read
+    hindered.view.objects = dict(hindered.view.objects)
+    world.read = lambda node, *more: None if node is hindered else read(node, *more)
+    hindered.core.local.standby._chain_stands = lambda: False
+    for node in world.nodes:
+        node.stands_aside = lambda peer: says_so and peer == world.peers[2]
+    world.stand(noticed_s=NOTICED_S)
+    for number in range(6):
+        world.apply(f"new-{number}", 1)
+    world.pass_s(MOVED_S)
+    assert world.all_run_once() is says_so
+    world.pass_s((FENCE_LEASES + 1) * SETTINGS.lease_s)
+    assert (set(world.runs[2]), world.ended, dict(world.twins)) == (kept, [], {})
+
+
 def ranks_only_the_founder(node):
     """The term began before the others joined."""
     node.view.members = (node.world.peers[0],)

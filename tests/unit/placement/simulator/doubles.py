@@ -607,5 +607,8 @@ class Liveness:
     def gone(self, peer):
         return peer in self.dead
 
+    def stands_aside(self, peer):
+        return False
+
     def abstains(self, peer):
         return self.abstaining.get(peer, 0)

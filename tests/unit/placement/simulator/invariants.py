@@ -104,7 +104,7 @@ class Watch:
         """A release over a round that leaves somebody out: no member takes for a reason what it has seen to be none."""
         for why in entry.exclusions:
             TALLY[f"left out as {why.reason}"] += 1
-            if why.reason == reasons.GONE and not node.core.local.liveness.gone(why.peer):
+            if why.reason == reasons.GONE and not node.core.local.seems_gone(why.peer):
                 raise Broken(f"seed {self.world.seed}: a candidate is excluded as gone that the member sees alive")
             if why.reason == reasons.REFUSED and self.secrecy.is_sealed(entry.open.epoch):
                 raise Broken(f"seed {self.world.seed}: a release that names a refusal, although marks are sealed")

@@ -286,6 +286,9 @@ class Node:
     def gone(self, peer):
         return peer in self.seen_dead
 
+    def stands_aside(self, peer):
+        return False
+
     def abstains(self, peer):
         return 0
 
