@@ -16,7 +16,7 @@ from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.organisations.pages import blocks
 from tests.waiting import until
-from veil.runtime.machine.detached import identify, read_record
+from veil.runtime.machine.detached import ProcessId, identify, read_record
 from veil.runtime.machine.leftovers import kill_all
 from veil.types import Obj
 
@@ -114,8 +114,15 @@ class Founders:
 
 
 def kill_services(one: Operator) -> None:
-    """Ends the node and the chain with all their children, as a power cut does."""
-    for service in map(read_record, one.machine.node_directory.glob("*.process")):
+    """Ends the node and the chain, as a power cut does."""
+    kill_all(service_processes(one))
+
+
+def service_processes(operator: Operator, name: str = "*") -> list[ProcessId]:
+    """Returns the processes of the node, the chain, or both, with all their children."""
+    processes = []
+    for service in map(read_record, operator.machine.node_directory.glob(f"{name}.process")):
         if service is not None and service.alive():
             children = (identify(child.pid) for child in psutil.Process(service.pid).children(recursive=True))
-            kill_all([service, *filter(None, children)])
+            processes += [service, *filter(None, children)]
+    return processes

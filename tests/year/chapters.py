@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+import signal
 import time
 from functools import partial
 
@@ -46,10 +47,14 @@ async def _lose(year: Year, site: Site, *, keeps_power: bool = False) -> float:
 async def _give_replicas(year: Year, site: Site) -> None:
     """A machine is empty after an outage. Its organisation's rollout brings replicas back, because own nodes come first."""
     if not site.containers():
-        await site.run("for name in web client; do kubectl rollout restart deployment/$name; done")
-        await site.run("for name in web client; do kubectl rollout status deployment/$name --timeout 5m; done")
+        await _restart_shop(site)
         await year.heal()
     assert site.containers()
+
+
+async def _restart_shop(site: Site) -> None:
+    await site.run("for name in web client; do kubectl rollout restart deployment/$name; done")
+    await site.run("for name in web client; do kubectl rollout status deployment/$name --timeout 5m; done")
 
 
 async def planned_stop(year: Year) -> None:
@@ -70,14 +75,56 @@ async def all_off(year: Year) -> None:
 
 
 async def full_disk(year: Year) -> None:
+    """The node still answers. The others also replace the replicas that it has of them."""
     clinic, _, city = year.sites
-
-    async def chain_stands() -> object:
-        return (await clinic.status())["chain"]["stopped"]
-
     city.fill_disk()
-    await year.until("the chain stands", chain_stands)
+    await _until_standstill(year, clinic)
     await clinic.run(f"kubectl delete deployment {await year.work(clinic)}")
+    await _restart_shop(clinic)
+
+
+async def chain_crash(year: Year) -> None:
+    """Only the chain's service fails, and the machine's replicas run on."""
+    clinic, lab, _ = year.sites
+    await _give_replicas(year, lab)
+    lab.is_serving, before = False, lab.containers()
+    lab.signal_services(signal.SIGKILL, "chain")
+    await _until_standstill(year, clinic)
+    await _deploy_and_recover(year, clinic)
+    assert lab.containers() == before
+
+
+async def suspension(year: Year) -> None:
+    """The machine wakes without having seen the standstill."""
+    clinic, lab, _ = year.sites
+    lab.cut_line()
+    lab.signal_services(signal.SIGSTOP)
+    await _until_standstill(year, clinic)
+    await _deploy_and_recover(year, clinic)
+
+
+async def _until_standstill(year: Year, site: Site) -> None:
+    async def chain_stands() -> object:
+        return (await site.status())["chain"]["stopped"]
+
+    await year.until("the chain stands", chain_stands)
+
+
+async def _deploy_and_recover(year: Year, site: Site) -> None:
+    """Places workloads in several shards, none of which may restart when all machines are back."""
+    names, pods = "one two three", "kubectl get pods -l 'app in (one,two,three)' -o 'jsonpath={..startedAt}'"
+    program = "--image docker.io/library/busybox:1.36 -- sh -c 'trap exit TERM; sleep 9999 & wait'"
+    await site.run(f"for name in {names}; do kubectl create deployment $name {program}; done")
+    try:
+        await site.run(f"for name in {names}; do kubectl rollout status deployment/$name --timeout 2m; done")
+        started = await site.run(pods)
+        year.say(f"new replicas run since {started}")
+        await year.recover()
+        await year.compare()
+        assert started
+        assert await site.run(pods) == started
+    finally:
+        await site.run(f"kubectl delete deployment {names}")
 
 
 async def move(year: Year) -> None:
@@ -85,6 +132,7 @@ async def move(year: Year) -> None:
     await _give_replicas(year, lab)
     lab.is_serving = False
     await lab.change_address("10.77.9.9")
+    await lab.run("echo VEIL_API_LISTEN=0.0.0.0:7443 >> $VEIL_DIR/node.env")
     await lab.operator.follow(UPKEEP, "Move it")
     await year.recover()
     assert parse_line(await year.founders.invites(lab.operator, "port")).host == "10.77.9.9"
@@ -109,6 +157,25 @@ async def restore(year: Year) -> None:
         "the old kubeconfig shows the roles", partial(new.run, "kubectl --kubeconfig kubeconfig get rolebinding staff")
     )
     await year.until("the keys have renewed themselves", has_new_keys, CEREMONY_S, every_s=15)
+
+
+async def late_restore(year: Year) -> None:
+    """The others restart the chain without the lost machine. Its older backup still brings it back, also as a validator."""
+    (clinic, lab, old, *_), new = year.sites, await year.new_site("city")
+    await old.run(f"veil node backup {new.operator.home}/node.backup")
+    await old.cut_power()
+    await year.heal()
+    await _until_standstill(year, clinic)
+    recover = f"veil chain recover --dir $VEIL_DIR {clinic.operator.home.parent}"
+    for site in (lab, clinic, lab):
+        await site.run(f"{recover}/late.json --without city")
+    year.sites[2] = new
+    await asyncio.gather(
+        new.operator.follow(UPKEEP, "Restore it", timeout_s=300),
+        new.run(f"until test -e $VEIL_DIR/chain.log; do sleep 1; done; cp {clinic.directory}/chain/genesis $VEIL_DIR/chain/"),
+    )
+    for site in (lab, clinic):
+        await site.run(f"{recover}/back.json --with city")
 
 
 async def second_machine(year: Year) -> None:
@@ -161,8 +228,11 @@ OF_A_NEW_CLUSTER = {
     "planned-stop": Chapter(planned_stop, is_planned=True),
     "all-off": Chapter(all_off),
     "full-disk": Chapter(full_disk),
+    "chain-crash": Chapter(chain_crash),
+    "suspension": Chapter(suspension),
     "move": Chapter(move),
     "restore": Chapter(restore),
+    "late-restore": Chapter(late_restore),
     "second-machine": Chapter(second_machine),
     "founder-lost": Chapter(founder_lost),
 }

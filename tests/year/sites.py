@@ -3,11 +3,12 @@
 import asyncio
 import json
 import os
+import signal
 from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
-from tests.organisations.founders import Founders, kill_services
+from tests.organisations.founders import Founders, kill_services, service_processes
 from tests.organisations.operator import Operator
 from tests.organisations.reader import PATH
 from veil.chain.events.history import read_registry
@@ -103,9 +104,14 @@ class Site:
     async def switch_on(self) -> None:
         """Mends the line and the disk, and starts whatever does not run."""
         self.machine.cable.mend()
+        self.signal_services(signal.SIGCONT)
         (self.directory / ".filling").unlink(missing_ok=True)
         await self.machine.start_containerd()
         await self.run("systemctl start veil-chain veil-node")
+
+    def signal_services(self, number: signal.Signals, service: str = "*") -> None:
+        for process in service_processes(self.operator, service):
+            process.send(number)
 
     def fill_disk(self) -> None:
         self.is_serving = False

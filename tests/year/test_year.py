@@ -49,7 +49,7 @@ def _chosen(chapters: Mapping[str, Chapter]) -> dict[str, Chapter]:
 
 @contextmanager
 def _year(programs: Path, logs: Path) -> Iterator[Year]:
-    with machines("abcdez") as cluster, closing(Founders(Organisations(cluster, programs))) as founders:
+    with machines("abcdefz") as cluster, closing(Founders(Organisations(cluster, programs))) as founders:
         try:
             yield Year(founders, programs)
         finally:
