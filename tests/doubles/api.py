@@ -161,9 +161,15 @@ class FakeDrainer:
         self.left: list[list[Obj]] = []
         self.asked: list[str] = []
         self.staying: list[str] = []
+        self.validator: list[Obj] = []
+        """What the next answers say of the validator."""
         self.evicted: list[tuple[str, str, bool]] = []
         self.here: set[str] = set()
         """Names of what can be evicted; it is gone when it is asked for again."""
+
+    @property
+    def validates(self) -> bool:
+        return bool(self.validator)
 
     def leaving(self) -> list[Obj]:
         return list(self.left[0]) if self.left else []
@@ -180,7 +186,8 @@ class FakeDrainer:
         if self.faults:
             raise self.faults.pop(0)
         left = self.left.pop(0) if self.left else []
-        return {"kind": "Drain", "apiVersion": API_VERSION, "left": left, "staying": self.staying}
+        validator = {"validator": self.validator.pop(0)} if self.validator else {}
+        return {"kind": "Drain", "apiVersion": API_VERSION, "left": left, "staying": self.staying, **validator}
 
 
 class FakePreviewer:

@@ -30,7 +30,7 @@ _APPLIED = {
     "networking.k8s.io": "ingresses networkpolicies",
     "policy": "poddisruptionbudgets",
     GROUP: "configmaps cronjobs gitsources horizontalpodautoscalers ingresses networkpolicies persistentvolumeclaims "
-    "persistentvolumeclaims/copies services taskpools workloads workloads/scale",
+    "persistentvolumeclaims/copies poddisruptionbudgets services taskpools workloads workloads/scale",
 }
 _SHOWN = {
     "": "endpoints events namespaces pods/log",

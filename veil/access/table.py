@@ -133,6 +133,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "exec-open/1": (Content.COMMANDS,),
     "logs-next/1": (Content.LOGS,),
     "logs-open/1": (Content.LOGS,),
+    "move-turns/1": (Content.PLACES,),
     "names-deposit/1": TAKEN,
     "port-open/1": (Content.COMMANDS,),
     "restart-one/1": (Content.COMMANDS,),

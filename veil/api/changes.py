@@ -90,6 +90,7 @@ RULES: Mapping[str, KindChanges] = {
     "Service": KindChanges(),
     "Ingress": KindChanges(),
     "NetworkPolicy": KindChanges(),
+    "PodDisruptionBudget": KindChanges(),
     "HorizontalPodAutoscaler": KindChanges(),
     "Workload": KindChanges(
         immutable=(_claims_stay, _one_life),

@@ -12,6 +12,7 @@ from veil.api.kinds import (
     CLAIM,
     CONFIGMAP,
     CRONJOB,
+    DISRUPTION_BUDGET,
     INGRESS,
     KINDS,
     NAMESPACE,
@@ -27,7 +28,7 @@ from veil.types import Obj
 KUBERNETES_MINOR = "32"
 """The Kubernetes version whose conventions are served."""
 
-_IN_TWO_GROUPS = (NAMESPACE, NODE, CONFIGMAP, CRONJOB, CLAIM, SERVICE, INGRESS, NETWORKPOLICY, AUTOSCALER)
+_IN_TWO_GROUPS = (NAMESPACE, NODE, CONFIGMAP, CRONJOB, CLAIM, SERVICE, INGRESS, NETWORKPOLICY, AUTOSCALER, DISRUPTION_BUDGET)
 
 _ALL_VERBS = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"]
 _READ_VERBS = ["get", "list", "watch"]

@@ -340,6 +340,18 @@ _OF_AUTOSCALERS = (
 AUTOSCALER = Kind(resource=names.AUTOSCALERS, stored="HorizontalPodAutoscaler", anchored=True, columns=_OF_AUTOSCALERS)
 AUTOSCALER_V2 = replace(AUTOSCALER, resource=names.AUTOSCALERS_V2, categories=("all",))
 AUTOSCALER_V1 = replace(AUTOSCALER, resource=names.AUTOSCALERS_V1, categories=())
+DISRUPTION_BUDGET = Kind(
+    resource=names.DISRUPTION_BUDGETS,
+    stored="PodDisruptionBudget",
+    anchored=True,
+    columns=(
+        Column("Min Available", "spec.minAvailable"),
+        Column("Max Unavailable", "spec.maxUnavailable"),
+        Column("Allowed Disruptions", "status.disruptionsAllowed", description="how many more pods a drain may stop now"),
+        _AGE,
+    ),
+)
+KUBERNETES_BUDGET = replace(DISRUPTION_BUDGET, resource=names.POD_DISRUPTION_BUDGETS, categories=())
 INSTANCE = Kind(
     resource=names.INSTANCES,
     stored="Instance",
@@ -491,9 +503,9 @@ KINDS = (
     *(CORE_NAMESPACE, POD, CORE_NODE, EVENT, CORE_CONFIGMAP, CORE_SECRET, CORE_SERVICE, CORE_CLAIM),
     ENDPOINTS,
     *(DEPLOYMENT, REPLICASET, CONTROLLERREVISION, DAEMONSET, STATEFULSET, JOB, BATCH_CRONJOB),
-    *(AUTOSCALER_V2, AUTOSCALER_V1),
+    *(AUTOSCALER_V2, AUTOSCALER_V1, KUBERNETES_BUDGET),
     *(WORKLOAD, INSTANCE, NODE, NAMESPACE, PLACEMENT, GITSOURCE, CRONJOB, CONFIGMAP, SECRET, SERVICE, CLAIM),
-    *(NETWORKING_INGRESS, KUBERNETES_POLICY, INGRESS, NETWORKPOLICY, AUTOSCALER),
+    *(NETWORKING_INGRESS, KUBERNETES_POLICY, INGRESS, NETWORKPOLICY, AUTOSCALER, DISRUPTION_BUDGET),
     *(KEYEPOCH, CLUSTERPOLICY, ENDPOINTSLICE, HTTPROUTE, TASKPOOL),
     *_ROLES,
     *_NEEDLESS,

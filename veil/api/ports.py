@@ -78,6 +78,11 @@ class Drainer(Protocol):
         """Returns this node's name."""
         ...
 
+    @property
+    def validates(self) -> bool:
+        """True if a drain has yet to withdraw this machine's validator."""
+        ...
+
     def leaving(self) -> list[Obj]:
         """Returns what would have to leave this node with a drain, by ``namespace`` and ``name``."""
         ...

@@ -18,11 +18,21 @@ from veil.types import Obj
 class Rejected(VeilError):
     """Stands for a refusal that only HTTP has a word for, with its code and its Status reason."""
 
-    def __init__(self, code: int, status_reason: str, message: str, *, hint: str = "", causes: Sequence[Obj] = ()) -> None:
+    def __init__(
+        self,
+        code: int,
+        status_reason: str,
+        message: str,
+        *,
+        hint: str = "",
+        causes: Sequence[Obj] = (),
+        warnings: Sequence[str] = (),
+    ) -> None:
         super().__init__(message, hint=hint)
         self.code = code
         self.status_reason = status_reason
         self.causes = list(causes)
+        self.warnings = warnings
 
 
 _CODES: tuple[tuple[type[VeilError], int, str], ...] = (

@@ -48,6 +48,7 @@ from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.bare_pods import workload_name
+from veil.manifest.kubernetes.disruption_budgets import is_unshared
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.network.node_ports import with_node_ports
@@ -314,6 +315,8 @@ class Verbs:
 
     async def _delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         kind, live = target.kind, self.deletable(caller, target, preconditions)
+        if is_unshared(live):
+            return live if options.dry_run else self._remove(kind, live)
         if is_other_kind(live, options.written_as):
             raise NotFound(
                 f'{options.written_as} "{target.name}" not found',
@@ -383,6 +386,10 @@ class Verbs:
             new["status"] = live.get("status")
             if "status" not in live:
                 new.pop("status")
+        if is_unshared(live) and not status_only:
+            named = {**local, "name": target.name, "namespace": target.namespace}
+            shared = await self._write(caller, kind, None, {**new, "apiVersion": API_VERSION, "metadata": named}, options)
+            return replace(shared, created=False)
         by_hand = not (applies or status_only or caller.controllers)
         return await self._write(caller, kind, live, new, options, by_hand=by_hand, status_only=status_only)
 

@@ -121,6 +121,7 @@ EVENTS = Resource(kind="Event", plural="events", group="", version="v1", short_n
 POD_DISRUPTION_BUDGETS = Resource(
     kind="PodDisruptionBudget", plural="poddisruptionbudgets", group="policy", version="v1", short_names=("pdb",)
 )
+DISRUPTION_BUDGETS = replace(POD_DISRUPTION_BUDGETS, group=GROUP, version=VERSION)
 RBAC_GROUP = "rbac.authorization.k8s.io"
 ROLES = (
     Resource(kind="Role", plural="roles", group=RBAC_GROUP, version="v1"),
@@ -130,15 +131,12 @@ ROLES = (
 )
 """What says which users of an organisation may do what."""
 
-NEEDLESS = (
-    Resource(kind="ServiceAccount", plural="serviceaccounts", group="", version="v1", short_names=("sa",)),
-    POD_DISRUPTION_BUDGETS,
-)
+NEEDLESS = (Resource(kind="ServiceAccount", plural="serviceaccounts", group="", version="v1", short_names=("sa",)),)
 """What charts for Kubernetes bring, and what changes nothing here."""
 
 RESOURCES = (
     *(WORKLOADS, INSTANCES, NODES, NAMESPACES, PLACEMENTS, GITSOURCES, CRONJOBS, CONFIGMAPS, SECRETS, SERVICES),
-    *(INGRESSES, HTTPROUTES, NETWORKPOLICIES, AUTOSCALERS),
+    *(INGRESSES, HTTPROUTES, NETWORKPOLICIES, AUTOSCALERS, DISRUPTION_BUDGETS),
     *(DEPLOYMENTS, DAEMONSETS, STATEFULSETS, JOBS, TASKPOOLS, PODS, CLAIMS, EVENTS),
     *(KEYEPOCHS, CLUSTERPOLICIES),
 )

@@ -26,6 +26,7 @@ _FILES = {
     "Ingress": "ingress.json",
     "NetworkPolicy": "networkpolicy.json",
     "HorizontalPodAutoscaler": "horizontalpodautoscaler.json",
+    "PodDisruptionBudget": "poddisruptionbudget.json",
 }
 
 KINDS = tuple(_FILES)
@@ -34,7 +35,7 @@ KINDS = tuple(_FILES)
 APPLIED_TOGETHER = (
     ("Namespace",),
     ("ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "Ingress", "NetworkPolicy", "HorizontalPodAutoscaler"),
-    ("Workload", "CronJob"),
+    ("Workload", "CronJob", "PodDisruptionBudget"),
     ("GitSource",),
 )
 """Kinds of which none needs another's objects, in the order in which they are applied. An autoscaler comes before its
@@ -51,7 +52,7 @@ APPLIED_KINDS = (*ANCHORED_KINDS, *ROLE_KINDS)
 
 HOMES_KINDS = (
     *("ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "Ingress", "NetworkPolicy"),
-    *("HorizontalPodAutoscaler", "CronJob", "GitSource"),
+    *("HorizontalPodAutoscaler", "PodDisruptionBudget", "CronJob", "GitSource"),
 )
 """The kinds whose whole spec is sealed to the namespace's home nodes."""
 

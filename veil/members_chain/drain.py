@@ -40,6 +40,15 @@ def ask_to_withdraw(directory: Path, now_s: float) -> Withdrawal:
     return answer
 
 
+def may_validate(directory: Path) -> bool:
+    """True if this machine runs the members' chain, and no drain has withdrawn its validator."""
+    files = ChainFiles(directory)
+    try:
+        return files.genesis.exists() and files.drain.read_bytes() != msgspec.json.encode(WITHDRAWN)
+    except OSError:
+        return True
+
+
 def answer_drain(files: ChainFiles, answer: Withdrawal) -> None:
     """Does nothing without a drain. Raises OSError."""
     content = msgspec.json.encode(answer)

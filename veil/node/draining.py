@@ -1,8 +1,9 @@
 """Drains a node for its operator, so that its replicas move to other nodes, or evicts a single replica.
 
-A cordoned node is emptied one replica after the other, for as long as a user asks for it, and any node outside its hours.
-Placement does the moving: a replica runs on here until another node is ready to take it over. This decides whose turn it is. A
-drain is not a state of the node: a user who stops asking leaves it cordoned, with what has moved gone and the rest as it was.
+A cordoned node is emptied for as long as a user asks for it, and any node outside its hours. Each replica waits for its turn
+(:mod:`veil.node.moves`). Placement then moves it: it runs on here until another node is ready to take it over. One with data here
+stops instead if a user asks, and is placed again after the cordon. A drain is not a state of the node: a user who stops asking
+leaves it cordoned, with what has left gone and the rest as it was.
 Only a forced drain lasts until the node is uncordoned: its guests get notice (:mod:`veil.node.lending.reclaiming`).
 """
 
@@ -15,13 +16,15 @@ from veil.node.guests import Guests
 from veil.rollout.names import instance_name
 from veil.store.journal import Binding
 from veil.types import Clock, Obj, ObjectId, ReplicaKey, rfc3339
+from veil.wire.placement.moves import MoveVerdict
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.steering import Steering
 
 ASKED_S = 15.0
 """How long a drain goes on after it was last asked for."""
 
 TURN_S = 30.0
-"""A replica that has not gone by then (no node fits, a long grace period) does not hold the next ones up any longer."""
+"""Where no node gives turns, a replica that has not gone by then holds up the next one of its workload no longer."""
 
 PERIOD_S = 0.5
 
@@ -41,16 +44,18 @@ class HeldReplicas(Protocol):
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> None: ...
 
+    def reclaim(self, key: ReplicaKey) -> None: ...
+
     def hindrance(self, key: ReplicaKey) -> str: ...
 
     def said(self, key: ReplicaKey) -> InstanceStatus | None: ...
 
 
 class Draining:
-    """Decides whose turn it is to leave this node, as the API's Drainer. ``name`` and ``status`` give what the registry says of
-    this node, ``belongs`` whether no other node is to have the replicas of a workload that are here, ``astray`` whether another
-    one has the data of a replica, and ``given_up`` those that were ended because this node ran out of something.
-    ``withdraw`` takes this machine's validator out of the members' chain.
+    """Empties this node, as the API's Drainer. ``name`` and ``status`` give what the registry says of this node, ``steering``
+    what it says of a workload, ``astray`` whether another node has the data of a replica, and ``given_up`` those that were ended
+    because this node ran out of something. ``withdraw`` takes this machine's validator out of the members' chain, and
+    ``validates`` says whether that is still to do.
 
     :meth:`sync` is level-triggered.
     """
@@ -64,14 +69,16 @@ class Draining:
         status: Callable[[], str],
         clock: Clock,
         guests: Guests,
-        belongs: Callable[[ObjectId], bool] = lambda workload: False,
+        steering: Callable[[ObjectId], Steering] = lambda workload: Steering(),
         astray: Callable[[ReplicaKey], bool] = lambda replica: False,
         given_up: Callable[[], frozenset[ReplicaKey]] = frozenset,
         withdraw: Callable[[], Withdrawal] = lambda: WITHDRAWN,
+        validates: Callable[[], bool] = lambda: False,
     ) -> None:
         self._withdraw = withdraw
         self._placed = placed
-        self._belongs = belongs
+        self._validates = validates
+        self._steering = steering
         self._astray = astray
         self._given_up = given_up
         self._name = name
@@ -84,10 +91,18 @@ class Draining:
         """The guests that are to move now, if they can."""
         self._turns: dict[ReplicaKey, float] = {}
         """Whose turn it is or was, since when (monotonic)."""
+        self._wanting: set[ReplicaKey] = set()
+        self._refusals: dict[ReplicaKey, str] = {}
+        self._stopped: set[str] = set()
+        """The names of the replicas that wait with their data until the node is uncordoned."""
 
     @property
     def name(self) -> str:
         return self._name()
+
+    @property
+    def validates(self) -> bool:
+        return self._validates()
 
     def leaving(self) -> list[Obj]:
         """Returns what would have to leave with a drain, whether one was asked for or not."""
@@ -121,6 +136,7 @@ class Draining:
             "apiVersion": "veil.dev/v1alpha1",
             "left": self.leaving(),
             "staying": staying,
+            "stopped": sorted(self._stopped),
             "forced": book.is_drained,
             **({} if validator == WITHDRAWN else {"validator": {"state": validator.state, "reason": validator.reason}}),
         }
@@ -143,43 +159,63 @@ class Draining:
         return {"kind": "Eviction", "apiVersion": "veil.dev/v1alpha1", "namespace": namespace, "name": name}
 
     def sync(self, *, off_duty: bool) -> None:
-        """Gives the next replica its turn, or ends a drain that is not asked for any more.
+        """Moves the replicas that have a turn, or ends a drain that is not asked for any more.
 
         ``off_duty``: the node's hours are over.
         """
         self._off_duty = off_duty
         self._take_turns()
 
-    def _goes_on(self, now_s: float) -> bool:
-        if self._off_duty:
-            return self._status() in ("Active", "Cordoned")
-        return now_s - self._asked_s <= ASKED_S and self._status() == "Cordoned"
+    def wanting_turns(self) -> list[ReplicaKey]:
+        """Returns the replicas that are to leave now, with those that have a turn already."""
+        return sorted(self._wanting)
+
+    def hear(self, key: ReplicaKey, verdict: MoveVerdict) -> None:
+        """Gives or takes a replica's turn, for the next :meth:`sync`. Those that no node judges go one after the other."""
+        now_s = self._clock.monotonic_s()
+        self._refusals.pop(key, None)
+        if verdict not in ("Granted", "Unjudged"):
+            self._refusals[key] = verdict
+            self._turns.pop(key, None)
+        elif verdict == "Granted" or all(
+            now_s - since_s >= TURN_S for other, since_s in self._turns.items() if other.object_id == key.object_id
+        ):
+            self._turns.setdefault(key, now_s)
 
     def _take_turns(self) -> None:
-        now_s = self._clock.monotonic_s()
-        if not self._goes_on(now_s):
-            self._turns.clear()
-            self._placed.move(self._strays())
-            return
-        left = {binding.key: binding for binding in self._left()}
-        self._turns = {key: since_s for key, since_s in self._turns.items() if key in left}
-        movable = [key for key, binding in left.items() if binding.state == "bound" and not self._belongs(key.object_id)]
-        waiting = sorted(key for key in movable if key not in self._turns)
-        if waiting and all(now_s - since_s >= TURN_S for since_s in self._turns.values()):
-            self._turns[waiting[0]] = now_s
-        self._placed.move(self._strays() | {key for key in self._turns if left[key].state == "bound"})
+        status = self._status()
+        is_asked = status == "Cordoned" and self._clock.monotonic_s() - self._asked_s <= ASKED_S
+        is_emptied = is_asked or (self._off_duty and status in ("Active", "Cordoned"))
+        left = {binding.key: binding for binding in self._left()} if is_emptied or self.under_notice else {}
+        movable, with_data = set(), set()
+        for key in (key for key, binding in left.items() if binding.state == "bound"):
+            steering = self._steering(key.object_id)
+            if not steering.belongs_to_nodes and (is_emptied or key in self.under_notice):
+                movable.add(key)
+            elif is_asked and not (steering.every_node or steering.once):
+                with_data.add(key)
+        self._wanting = movable | with_data
+        kept = self._wanting | {key for key, binding in left.items() if binding.state == "superseded"}
+        self._turns = {key: since_s for key, since_s in self._turns.items() if key in kept}
+        self._refusals = {key: verdict for key, verdict in self._refusals.items() if key in self._wanting}
+        if status != "Cordoned":
+            self._stopped.clear()
+        for key in sorted(with_data & self._turns.keys()):
+            self._placed.reclaim(key)
+            self._stopped.add(_name(left[key]))
+        self._placed.move(self._strays() | (movable & self._turns.keys()))
 
     def _strays(self) -> frozenset[ReplicaKey]:
         """They go at any time, and none waits for another."""
         there = [binding for binding in self._placed.bindings() if binding.state == "bound" and not self._has_ended(binding)]
-        given_up = self._given_up() | self.under_notice
-        may_go = {one.key for one in there if one.key in given_up and not self._belongs(one.object_id)}
+        given_up = self._given_up()
+        may_go = {one.key for one in there if one.key in given_up and not self._steering(one.object_id).belongs_to_nodes}
         return frozenset(may_go.union(one.key for one in there if self._astray(one.key)))
 
     def _left(self) -> list[Binding]:
         """What runs or may run here, and is to go.
 
-        What has ended for good stays until its Workload goes: elsewhere it would run again. What belongs to this node stays for
+        What has ended for good stays until its Workload goes: elsewhere it would run again. A DaemonSet's replica stays for
         as long as the node does, unless it is a guest in a forced drain.
         """
         there = [binding for binding in self._placed.bindings() if not self._has_ended(binding)]
@@ -188,7 +224,7 @@ class Draining:
         return [binding for binding in there if binding.state != "bound" or not self._stays(binding.object_id)]
 
     def _stays(self, workload: ObjectId) -> bool:
-        return self._belongs(workload) and (not self._guests.book.is_drained or self._guests.owns(workload))
+        return self._steering(workload).every_node and (not self._guests.book.is_drained or self._guests.owns(workload))
 
     def _has_ended(self, binding: Binding) -> bool:
         said = self._placed.said(binding.key)
@@ -199,7 +235,9 @@ class Draining:
         state = "Moving" if key in self._turns else "Waiting"
         if binding.state != "bound":
             state = "Stopping" if binding.state == "superseded" else "Arriving"
-        reason = self._placed.hindrance(key) if state == "Moving" else ""
+        reason = self._placed.hindrance(key) if state == "Moving" else self._refusals.get(key, "")
+        if binding.state == "bound" and self._steering(key.object_id).once:
+            reason = "RunsOnce"
         namespace, name = _name(binding).split("/")
         notice = self._guests.book.notices.get(key.text)
         deadline = {"deadline": rfc3339(notice.deadline_s)} if notice is not None else {}

@@ -19,6 +19,7 @@ from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, V
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.identity import peer_id_text
 from veil.manifest.claims import require_readable
+from veil.manifest.kubernetes.disruption_budgets import is_unshared
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import ANCHORED_KINDS
@@ -160,7 +161,7 @@ class ChainReader:
         kind, metadata = event.object["kind"], metadata_of(event.object)
         if kind == "Namespace":
             self._lives_as_of = -1
-        if not is_task(event.object) and (event.type != "MODIFIED" or is_task(event.before or {})):
+        if not _is_local(event.object) and (event.type != "MODIFIED" or _is_local(event.before or {})):
             name = (metadata.get("namespace", ""), metadata["name"])
             key = (KINDS[kind], object_id(name[1], "") if kind == "Namespace" else object_id(*name))
             self._due[key] = None
@@ -435,6 +436,11 @@ class ChainReader:
         for name in {obj["metadata"]["name"] for obj in placements(row, None)}.difference(shown):
             self._store.delete("Placement", "", name)  # it stood for the leaves while they were not here
         self._placements[_append(row)] = batch is not None
+
+
+def _is_local(obj: Obj) -> bool:
+    """True for an object that the chain does not have, although it has others of that kind."""
+    return is_task(obj) or is_unshared(obj)
 
 
 def _key(envelope: Envelope) -> tuple[str, str]:

@@ -24,6 +24,8 @@ from veil.wire.objects import KINDS
 
 log = logging.getLogger(__name__)
 
+_LATER_KINDS = {autoscalers.KIND: compatibility.AUTOSCALERS, "PodDisruptionBudget": compatibility.DISRUPTION_BUDGETS}
+
 
 class Resealing:
     """Seals objects anew by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered."""
@@ -100,7 +102,7 @@ class Resealing:
             self._readable[row.object_id] = (sealed, homes)
             return
         live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
-        needs = compatibility.AUTOSCALERS if envelope.kind == autoscalers.KIND else None
+        needs = _LATER_KINDS.get(envelope.kind)
         acting = self._acting.among((home for home in homes if home in readers), needs)
         if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

@@ -284,6 +284,10 @@ class PlacementService:
         """True if ``holder`` itself has reported the replica, or its end, to this node of late."""
         return self._core.statuses.inbox.hears(holder, key)
 
+    def is_leaving(self, key: ReplicaKey) -> bool:
+        """True if the replica's holder has told this node that it wants to be replaced."""
+        return self._core.statuses.gate.is_leaving(key)
+
     def move(self, keys: frozenset[ReplicaKey]) -> None:
         """Has other nodes take over exactly these of the bound replicas; they run until then. Level-triggered."""
         if keys != self._core.renewals.moving:

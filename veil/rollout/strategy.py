@@ -37,14 +37,15 @@ def strategy_of(spec: dict[str, Any]) -> Strategy:
     given = spec.get("strategy") or {}
     replicas = int(spec.get("replicas", 1))
     kind = StrategyType(given.get("type", StrategyType.ROLLING_UPDATE))
-    unavailable = _figure(given.get("maxUnavailable", 0), replicas, round_up=False)
-    surge = _figure(given.get("maxSurge", f"{DEFAULT_SURGE_PERCENT}%"), replicas, round_up=True)
+    unavailable = figure_of(given.get("maxUnavailable", 0), replicas, round_up=False)
+    surge = figure_of(given.get("maxSurge", f"{DEFAULT_SURGE_PERCENT}%"), replicas, round_up=True)
     if surge == unavailable == 0:
         unavailable = 1  # percentages may round to 0; Kubernetes moves on with one unavailable, too
     return Strategy(type=kind, max_surge=surge, max_unavailable=unavailable)
 
 
-def _figure(value: int | str, replicas: int, *, round_up: bool) -> int:
+def figure_of(value: int | str, replicas: int, *, round_up: bool) -> int:
+    """Returns a number as it is, or a percentage of ``replicas``."""
     if isinstance(value, int):
         return value
     scaled = int(value.removesuffix("%")) * replicas

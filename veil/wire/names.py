@@ -33,7 +33,12 @@ Label = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS, pattern=LAB
 CLAIM_NAME_MAX_CHARS = 140
 """A claim's name has room for those of a volume and a StatefulSet, and leaves room in its envelope for where its data is."""
 
-_DOTTED_KINDS = {"ConfigMap": LONG_NAME_MAX_CHARS, "Secret": LONG_NAME_MAX_CHARS, "PersistentVolumeClaim": CLAIM_NAME_MAX_CHARS}
+_DOTTED_KINDS = {
+    "ConfigMap": LONG_NAME_MAX_CHARS,
+    "Secret": LONG_NAME_MAX_CHARS,
+    "PodDisruptionBudget": LONG_NAME_MAX_CHARS,
+    "PersistentVolumeClaim": CLAIM_NAME_MAX_CHARS,
+}
 
 
 def is_label(text: str) -> bool:

@@ -54,6 +54,7 @@ KINDS: dict[str, int] = {
     "Ingress": 14,
     "NetworkPolicy": 15,
     "HorizontalPodAutoscaler": 16,
+    "PodDisruptionBudget": 17,
 }
 """The kinds of the registry's generic object path and their numbers on chain."""
 
@@ -70,6 +71,7 @@ ObjectKind = Literal[
     "Ingress",
     "NetworkPolicy",
     "HorizontalPodAutoscaler",
+    "PodDisruptionBudget",
 ]
 """The kinds of objects that have an envelope."""
 

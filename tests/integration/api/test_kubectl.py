@@ -166,6 +166,16 @@ async def test_a_drain_waits_for_what_the_node_runs_and_does_not_show(served: Fa
     assert "node/node-2 drained" not in elsewhere.out
 
 
+async def test_a_drain_of_an_empty_node_waits_for_its_validator(served: FakeNode, kubectl: Run) -> None:
+    served.store.put(a_node())
+    served.drainer.validator = [{"state": "Withdrawing", "reason": ""}, {"state": "Stays", "reason": "it is the last"}]
+    assert (await kubectl("drain", "node-1", "--dry-run=server")).code == 0
+    assert "leave out --pod-selector" in (await kubectl("drain", "node-1", "--pod-selector=app=web")).err
+    assert served.drainer.asked == []
+    drained = await kubectl("drain", "node-1")
+    assert (drained.code, "validator (Withdrawing)" in drained.err, "it is the last" in drained.err) == (0, True, True), drained
+
+
 async def test_a_drain_deletes_no_pods_where_it_cannot_cordon(served: FakeNode, kubectl: Run) -> None:
     """They would begin anew on the same node, and kubectl would call it drained."""
     await kubectl("apply", "-f", "-", stdin=text())
@@ -247,7 +257,7 @@ async def test_what_charts_bring_and_nothing_needs_is_taken_with_a_warning(serve
         assert applied.out == f"poddisruptionbudget.policy/a {result}\n", applied
         assert "openapi" not in applied.err, "kubectl finds every field in the schema"
     assert served.store.get("PodDisruptionBudget", "default", "a")["spec"]["selector"] == {"matchLabels": {"b": "c"}}
-    assert served.writer.applied == [], "nobody else hears of them"
+    assert len(served.writer.applied) == 3, "only budgets go to the chain"
     assert (await kubectl("delete", "sa/web", "role/a", "role/b")).code == 0
     assert (await kubectl("get", "sa,roles,rolebindings", "-o", "name")).out == "rolebinding.rbac.authorization.k8s.io/b\n"
 

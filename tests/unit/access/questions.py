@@ -40,6 +40,7 @@ from veil.wire.peers.words import WordsQuestion
 from veil.wire.placement import rounds
 from veil.wire.placement.holders import Holding
 from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
+from veil.wire.placement.moves import TurnsQuestion
 from veil.wire.placement.pads import PadsQuestion
 from veil.wire.placement.renewals import Renewals
 from veil.wire.sealed import pad_to_class
@@ -97,6 +98,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
             rounds.MessageBundle(messages=(signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO)),))
         ],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
+        "move-turns/1": [TurnsQuestion(SPACE, ((HELLO, 1, 0),))],
         "probe/1": [b""],
         "renew/1": [renewal],
         "renewals/1": [Renewals(renewals=(renewal,))],

@@ -1,6 +1,6 @@
 """A double of placement holds the bindings that a drain moves."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from veil.access.access import Access
@@ -29,6 +29,9 @@ class FakePlaced:
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
         self.evicted.append((key.replica, at_once))
+
+    def reclaim(self, key: ReplicaKey) -> None:
+        self.held = [replace(held, state="superseded") if held.key == key else held for held in self.held]
 
     def hindrance(self, key: ReplicaKey) -> str:
         return self.hindrances.get(key, "")

@@ -9,11 +9,12 @@ from tests.doubles.clocks import HandClock
 from tests.unit.node.placed import FakePlaced, binding, guests_in
 from veil.durable import replace_file
 from veil.errors import Conflict, Forbidden, NotFound
-from veil.members_chain.drain import ANSWER_DEADLINE_S, WITHDRAWN, answer_drain, ask_to_withdraw
+from veil.members_chain.drain import ANSWER_DEADLINE_S, WITHDRAWN, answer_drain, ask_to_withdraw, may_validate
 from veil.members_chain.files import ChainFiles
 from veil.node.draining import ASKED_S, TURN_S, Draining
 from veil.types import Obj, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.steering import Steering
 
 
 class Drained:
@@ -23,7 +24,8 @@ class Drained:
         self.clock = HandClock(1000.0)
         self.placed = FakePlaced([binding(0), binding(1), binding(2)])
         self.status = "Cordoned"
-        self.belongs = False
+        self.steering = Steering()
+        self.verdict = "Unjudged"
         self.given_up: frozenset[ReplicaKey] = frozenset()
         self.draining = Draining(
             self.placed,
@@ -31,7 +33,7 @@ class Drained:
             status=lambda: self.status,
             clock=self.clock,
             guests=guests_in(directory, self.clock),
-            belongs=lambda workload: self.belongs,
+            steering=lambda workload: self.steering,
             given_up=lambda: self.given_up,
             withdraw=lambda: ask_to_withdraw(directory, self.clock.now_s()),
         )
@@ -40,7 +42,15 @@ class Drained:
     def moving(self) -> list[int]:
         return sorted(key.replica for key in self.placed.moving)
 
+    def sync(self, *, off_duty: bool) -> None:
+        self.draining.sync(off_duty=off_duty)
+        for key in self.draining.wanting_turns():
+            self.draining.hear(key, self.verdict)
+        self.draining.sync(off_duty=off_duty)
+
     def ask(self, node: str = "node-1") -> Obj:
+        self.draining.drain({"metadata": {"name": node}})
+        self.sync(off_duty=False)
         return self.draining.drain({"metadata": {"name": node}})
 
     def left(self) -> list[tuple[str, str, str]]:
@@ -58,12 +68,12 @@ async def test_one_after_the_other_until_each_has_gone(drained: Drained) -> None
     assert drained.left()[0] == ("web-1-0", "Stopping", "")
     assert drained.moving == []
     del drained.placed.held[0]
-    drained.draining.sync(off_duty=False)
+    drained.sync(off_duty=False)
     assert drained.moving == [1]
 
 
 async def test_what_belongs_to_the_node_stays_until_the_node_leaves(drained: Drained) -> None:
-    drained.belongs = True
+    drained.steering = Steering(every_node=True)
     drained.placed.held[0] = binding(0, "superseded")
     assert (drained.left(), drained.moving) == ([("web-1-0", "Stopping", "")], [])
     drained.placed.statuses[binding(2).key] = InstanceStatus(phase="Succeeded")
@@ -77,13 +87,13 @@ async def test_what_the_node_has_no_room_for_may_go_at_any_time(drained: Drained
     drained.status = "Active"
     drained.given_up = frozenset({binding(1).key, binding(2).key, binding(7).key})
     drained.placed.statuses[binding(2).key] = InstanceStatus(phase="Failed")
-    drained.draining.sync(off_duty=False)
+    drained.sync(off_duty=False)
     assert drained.moving == [1]
-    drained.belongs = True
-    drained.draining.sync(off_duty=False)
+    drained.steering = Steering(every_node=True)
+    drained.sync(off_duty=False)
     assert drained.moving == []
-    drained.belongs, drained.given_up = False, frozenset()
-    drained.draining.sync(off_duty=False)
+    drained.steering, drained.given_up = Steering(), frozenset()
+    drained.sync(off_duty=False)
     assert drained.moving == []
 
 
@@ -100,12 +110,12 @@ async def test_one_that_cannot_go_does_not_hold_up_the_others(drained: Drained) 
 async def test_it_ends_when_nobody_asks_any_more_or_the_node_is_uncordoned(drained: Drained) -> None:
     drained.ask()
     drained.clock.time_s += ASKED_S + 1
-    drained.draining.sync(off_duty=False)
+    drained.sync(off_duty=False)
     assert drained.moving == []
     drained.ask()
     assert drained.moving == [0]
     drained.status = "Active"
-    drained.draining.sync(off_duty=False)
+    drained.sync(off_duty=False)
     assert drained.moving == []
     with pytest.raises(Conflict, match="Active"):
         drained.ask()
@@ -161,15 +171,15 @@ def test_what_has_ended_for_good_is_not_evicted(drained: Drained) -> None:
 def test_outside_its_hours_a_node_is_drained_without_being_asked(drained: Drained) -> None:
     """One after the other, and with nothing said to the registry."""
     drained.status = "Active"
-    drained.draining.sync(off_duty=True)
+    drained.sync(off_duty=True)
     assert drained.moving == [0]
     drained.clock.time_s += TURN_S
-    drained.draining.sync(off_duty=True)
+    drained.sync(off_duty=True)
     assert drained.moving == [0, 1]
-    drained.draining.sync(off_duty=False)
+    drained.sync(off_duty=False)
     assert drained.moving == []
     drained.status = "Leaving"
-    drained.draining.sync(off_duty=True)
+    drained.sync(off_duty=True)
     assert drained.moving == []
 
 
@@ -180,5 +190,31 @@ async def test_a_drain_reports_the_validator_until_the_service_has_withdrawn_it(
     assert drained.ask()["validator"]["state"] == "Withdrawing"
     os.utime(files.drain, (0, drained.clock.now_s() - ANSWER_DEADLINE_S - 1))
     assert drained.ask()["validator"]["state"] == "Stays"
+    assert may_validate(tmp_path)
     answer_drain(files, WITHDRAWN)
+    assert not may_validate(tmp_path)
     assert "validator" not in drained.ask()
+
+
+def test_a_refusal_takes_a_turn_back(drained: Drained) -> None:
+    drained.verdict = "Granted"
+    drained.ask()
+    assert drained.moving == [0, 1, 2]
+    drained.verdict = "DisruptionBudget"
+    assert (drained.left()[0], drained.moving) == (("web-1-0", "Waiting", "DisruptionBudget"), [])
+
+
+def test_a_replica_with_data_stops_in_its_turn_and_the_drain_waits_for_its_end(drained: Drained) -> None:
+    drained.steering, drained.placed.held = Steering(places=("here",)), [binding(0)]
+    drained.sync(off_duty=True)
+    drained.verdict = "DisruptionBudget"
+    assert drained.left() == [("web-1-0", "Waiting", "DisruptionBudget")]
+    drained.verdict = "Granted"
+    assert (drained.left(), drained.moving, drained.placed.evicted) == ([("web-1-0", "Stopping", "")], [], [])
+    drained.placed.held = []
+    assert [drained.ask()[field] for field in ("left", "staying", "stopped")] == [[], [], ["team/web-1-0"]]
+
+
+def test_a_replica_with_data_that_runs_once_is_waited_for(drained: Drained) -> None:
+    drained.steering, drained.verdict = Steering(places=("here",), once=True), "Granted"
+    assert drained.left()[0] == ("web-1-0", "Waiting", "RunsOnce")

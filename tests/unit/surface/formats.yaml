@@ -295,6 +295,8 @@ messages:
     veil/sums-question.1: "0.9.0"
     veil/meter-sums.1: "0.9.0"
     veil/usage-sums.1: "0.9.0"
+    veil/turns-question.1: "0.9.0"
+    veil/turns-answer.1: "0.9.0"
     veil/autoscalers-question.1: "0.6.0"
     veil/autoscaler-status.1: "0.6.0"
     veil/autoscalers-answer.1: "0.6.0"

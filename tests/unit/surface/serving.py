@@ -107,6 +107,7 @@ async def _served(directory: Path) -> Entries:
             ("Service", {"selector": {"a": "b"}, "ports": [{"port": 80}]}),
             ("Ingress", {"defaultBackend": {"service": {"name": "a", "port": {"number": 80}}}}),
             ("NetworkPolicy", {"podSelector": {"matchLabels": {"a": "b"}}, "ingress": [{"ports": [{"port": 80}]}]}),
+            ("PodDisruptionBudget", {"selector": {"matchLabels": {"a": "b"}}, "minAvailable": 1}),
             ("HorizontalPodAutoscaler", {"scaleTargetRef": {"kind": "Workload", "name": "hello"}, "maxReplicas": 2}),
         ):
             node.store.put({**a_gitsource(), "kind": kind, "spec": spec})

@@ -4,8 +4,9 @@ It lists the node's pods first, and calls the node drained where there are none.
 node it is: to who asks for those on itself it names the others, too, and it sends away who wants to drain another node.
 
 Then it asks for each pod again every five seconds while the answer is "too many requests", and takes "not found" for the end.
-Each time the node is told to go on with its drain (:class:`veil.node.draining.Draining`), which moves one replica after another.
+Each time the node is told to go on with its drain (:class:`veil.node.draining.Draining`).
 All are told to wait until nothing is left there, also of what this node does not show: only then is it true that it is drained.
+They also wait for the machine's validator. `kubectl drain` gets a pod in its place, or on an empty node it would ask nothing.
 """
 
 import uuid
@@ -15,6 +16,7 @@ from veil.api.kubernetes.pods import pod
 from veil.api.ports import Drainer
 from veil.api.status import Rejected
 from veil.errors import Forbidden, NotFound
+from veil.lending.drain_warnings import drain_warnings
 from veil.rollout.names import parse_instance_name
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
@@ -24,6 +26,8 @@ ASKED_S = 15.0
 
 COMMAND_HEADER, DRAIN = "Kubectl-Command", "kubectl drain"
 """What kubectl says of itself since 1.22."""
+
+VALIDATOR = {"namespace": "veil-system", "name": "validator"}
 
 _ON = "spec.nodeName="
 
@@ -37,11 +41,11 @@ class PodEvictions:
         self._clock = clock
         self._leaving: dict[tuple[str, str], tuple[str, float]] = {}
 
-    def also_there(self, fields: str, command: str, shown: list[Obj]) -> list[Obj]:
+    def also_there(self, fields: str, command: str, shown: list[Obj], labels: str = "") -> list[Obj]:
         """Returns the pods that are to leave this node with a drain, besides those ``shown``, for a client that selects by
         ``fields``.
 
-        Raises Forbidden for who drains another node: what runs there is not known here.
+        Raises Forbidden for a drain of another node, whose pods are not known here, or of the pods with some ``labels``.
         """
         node = fields.removeprefix(_ON)
         if not fields.startswith(_ON) or "," in fields:
@@ -53,8 +57,15 @@ class PodEvictions:
                     hint=f"ask {node} itself: its kubeconfig, or `veil node drain`",
                 )
             return []
+        if labels and command == DRAIN:
+            raise Forbidden(
+                "a drain empties the whole node", hint="leave out --pod-selector, or use `veil node evict` for one pod"
+            )
+        if labels:
+            return []
+        leaving = self._drainer.leaving() + ([VALIDATOR] if command == DRAIN and self._drainer.validates else [])
         known = {(one["metadata"]["namespace"], one["metadata"]["name"]) for one in shown}
-        return [_pod(one, node) for one in self._drainer.leaving() if (one["namespace"], one["name"]) not in known]
+        return [_pod(one, node) for one in leaving if (one["namespace"], one["name"]) not in known]
 
     def ask(self, namespace: str, name: str, instance: Obj | None) -> None:
         """Answers one eviction, and goes on with the drain. ``instance`` is None for one that this node does not show.
@@ -65,18 +76,21 @@ class PodEvictions:
         now_s, key = self._clock.monotonic_s(), (namespace, name)
         self._leaving = {one: leaving for one, leaving in self._leaving.items() if now_s - leaving[1] < ASKED_S}
         if instance is None and key not in self._leaving:
-            if not any((one["namespace"], one["name"]) == key for one in self._drainer.leaving()):
+            if not any((one["namespace"], one["name"]) == key for one in (*self._drainer.leaving(), VALIDATOR)):
                 raise NotFound.of_object("pods", name)
             self._leaving[key] = self._drainer.name, now_s
         node = self._leaving.get(key, (((instance or {}).get("status") or {}).get("node", ""), 0.0))[0]
-        left = self._drainer.drain(self._store.get("Node", "", node))["left"]
+        drain = self._drainer.drain(self._store.get("Node", "", node))
+        left, validator = drain["left"], drain.get("validator")
+        if validator and validator["state"] == "Withdrawing":
+            left = [*left, VALIDATOR | validator]
         if not left:
             self._leaving.pop(key, None)
-            raise Rejected(404, "NotFound", f'pods "{name}" not found on {node}')
+            raise Rejected(404, "NotFound", f'pods "{name}" not found on {node}', warnings=tuple(drain_warnings(node, drain)))
         self._leaving[key] = node, now_s
         named = ", ".join(f"{one['namespace']}/{one['name']} ({one['reason'] or one['state']})" for one in left[:3])
         more = f" and {len(left) - 3} more" if len(left) > 3 else ""
-        raise Rejected(429, "TooManyRequests", f"replicas leave {node} one at a time; still there: {named}{more}")
+        raise Rejected(429, "TooManyRequests", f"still on {node}: {named}{more}")
 
 
 def _pod(one: Obj, node: str) -> Obj:

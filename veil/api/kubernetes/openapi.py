@@ -45,22 +45,7 @@ _KEPT = (
     "exclusiveMaximum",
 )
 _STRATEGIC = {"content": {"application/strategic-merge-patch+json": {"schema": {"type": "object"}}}}
-_BUDGET = {
-    "type": "object",
-    "properties": {
-        "minAvailable": {"x-kubernetes-int-or-string": True},
-        "maxUnavailable": {"x-kubernetes-int-or-string": True},
-        "unhealthyPodEvictionPolicy": {"type": "string"},
-        "selector": {
-            "type": "object",
-            "properties": {
-                "matchLabels": {"type": "object", "additionalProperties": {"type": "string"}},
-                "matchExpressions": {"type": "array", "items": {"type": "object"}},
-            },
-        },
-    },
-}
-"""The spec of a PodDisruptionBudget. `kubectl apply` looks for changes by this schema, because patches of the kind have a body.
+"""With this body for patches, `kubectl apply` compares a PodDisruptionBudget by the served schema.
 By its own types it sends the selector each time, and says "configured"."""
 
 _OPTIONS = ("dryRun", "fieldManager", "fieldValidation")
@@ -118,8 +103,6 @@ def definition(kind: Kind, schemas: Mapping[str, Obj]) -> Obj:
     }
     for key in [key for key in inner if key not in properties] or ("spec", "status"):
         properties[key] = inner.get(key) or {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    if kind.resource == POD_DISRUPTION_BUDGETS:
-        properties["spec"] = _BUDGET
     return {
         "type": "object",
         "description": body.get("description", f"A {kind.resource.kind}."),

@@ -82,10 +82,15 @@ def _metadata(instance: Obj, template: Obj) -> Obj:
         metadata["deletionTimestamp"] = marks[ENDING_SINCE]
     if written.get("annotations"):
         metadata["annotations"] = written["annotations"] | marks
-    own = metadata.get("labels") or {}
+    return {**metadata, "labels": labels_of_pod(instance, template)}
+
+
+def labels_of_pod(instance: Obj, template: Obj) -> dict[str, str]:
+    """Returns the labels of the Instance's pod."""
+    own, written = instance["metadata"].get("labels") or {}, template.get("metadata") or {}
     fixed = {name: value for name, value in own.items() if name.startswith("veil.dev/")}
     fixed |= given_labels(template, own.get(LABEL_WORKLOAD, ""), instance["spec"].get("replica", 0))
-    return {**metadata, "labels": {**own, **(written.get("labels") or {}), **fixed}}
+    return {**own, **(written.get("labels") or {}), **fixed}
 
 
 def _volume(volume: Obj, instance: Obj) -> Obj:

@@ -110,7 +110,9 @@ class ObjectRoutes:
         knows_all = not self._caller.controllers and not isinstance(self._caller, Guest) and self._caller.may(EVICTING)
         if target.kind.resource == PODS and not target.namespace and knows_all:
             command = request.headers.get(COMMAND_HEADER, "")
-            items += self._backend.evictions.also_there(query.get("fieldSelector", ""), command, items)
+            items += self._backend.evictions.also_there(
+                query.get("fieldSelector", ""), command, items, query.get("labelSelector", "")
+            )
         items, metadata = page_of(items, query, version)
         if _wants_table(request):
             return reply(self._table(request, target.kind, items, metadata))

@@ -81,4 +81,7 @@ def _failure(request: web.Request, error: VeilError) -> web.Response:
     details = dict(target.details) if target else None
     if target and details and isinstance(error, ManifestInvalid):
         details |= {"kind": target.kind.resource.kind}
-    return reply(status_of(error, details), code_and_reason(error)[0])
+    response = reply(status_of(error, details), code_and_reason(error)[0])
+    for text in error.warnings if isinstance(error, Rejected) else ():
+        response.headers.add("Warning", warning_header(text))
+    return response

@@ -23,6 +23,7 @@ from veil.api.verbs import patched
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
+from veil.kube_rules.selectors import dig
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.types import Obj
 
@@ -55,6 +56,12 @@ class Subresources:
             return self._evict(request, target)
         if target.subresource == EVICTION:
             rights.check_asks(self._caller, EVICTION)
+            if request.method != "POST":
+                raise not_allowed()
+            if options_of(request).dry_run or (
+                request.can_read_body and dig(await body_of(request), ["deleteOptions", "dryRun"])
+            ):
+                return reply(SUCCESS)
             self._backend.evictions.ask(target.namespace, target.name, self._known_instance(target))
         if target.subresource == "scale":
             return await self._scale(request, replace(target, subresource=""))

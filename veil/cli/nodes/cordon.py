@@ -52,15 +52,18 @@ def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None
 @optional_directory_option
 @click.pass_obj
 def drain(connection: NodeConnection, node: str, timeout: str, force: bool, directory: Path | None) -> None:
-    """Cordon NODE, and move its replicas to other nodes one at a time, each with its grace period.
+    """Cordon NODE, and move its replicas to other nodes, each with its grace period.
 
-    A replica stops here once another node is ready to start it. One that fits nowhere else keeps running, and the command
-    waits for it. Finished replicas, those with data here and those of DaemonSets stay. If you interrupt the command, the node
-    stays cordoned. Run it with NODE's own kubeconfig or --dir. The drain also withdraws NODE's validator of the members' chain.
+    A replica stops here once its workload's strategy and its PodDisruptionBudgets can spare it, and another node is ready to
+    start it. Until then it keeps running, and the command waits. One with data here stops until you uncordon the node. Those of
+    DaemonSets stay. If you interrupt the command, the node stays cordoned. Run it with NODE's own kubeconfig or --dir. The drain
+    also withdraws NODE's validator of the members' chain.
 
     With --force all guests end after the notice that `veil lend` shows, and their claims keep their data. That deadline holds
     until you uncordon the node.
     """
+    from veil.lending.drain_warnings import drain_warnings
+
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
     with client_of(connection, directory) as client:
@@ -70,19 +73,14 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
             said = say(left, said)
             if time.monotonic() >= deadline_s:
                 guests = "guests still end by their deadlines" if answer.get("forced") else "--force ends guests by a deadline"
-                hint = f"{guests}; drain again to continue, or `veil node uncordon` to let it work again"
+                hint = f"{guests}; `veil node evict` ends one replica; drain again to continue, or `veil node uncordon`"
                 raise waits_in_vain(node, left, limit_s, hint)
             time.sleep(POLL_S)
         while (validator := answer.get("validator")) and validator["state"] == "Withdrawing":  # the node bounds this
             time.sleep(POLL_S)
             answer = ask(client, node, force=force)
-    if validator:
-        print_warning(
-            f"{node} stays a validator, so the members' chain may stop while it is off: {validator['reason']}. "
-            "See `veil chain status`"
-        )
-    if staying := answer.get("staying"):
-        print_warning(f"these replicas have their data on {node} or belong to a DaemonSet, and stay: {', '.join(staying)}")
+    for warning in drain_warnings(node, answer):
+        print_warning(warning)
     click.echo(f"node/{node} drained")
 
 
@@ -126,12 +124,19 @@ _STATES = {
     "Arriving": "was promised before the cordon",
 }
 
+_REFUSALS = {
+    "ReplicasUnavailable": "waits for other replicas of its workload to be ready",
+    "DisruptionBudget": "waits until its PodDisruptionBudget can spare it",
+    "BudgetUnknown": "waits for a home node that reads its PodDisruptionBudgets",
+    "RunsOnce": "cannot start again, and runs to its end",
+}
+
 
 def _described(left: list[dict[str, Any]]) -> dict[str, str]:
     texts = {}
     for one in left:
         name, reason = f"{one['namespace']}/{one['name']}", f" ({one['reason']})" if one.get("reason") else ""
-        texts[name] = f"{name}: it {_STATES[one['state']]}{reason}"
+        texts[name] = f"{name}: it {_REFUSALS.get(one.get('reason', ''), _STATES[one['state']])}{reason}"
         if one.get("deadline") and one["state"] != "Stopping":
             texts[name] = f"{name}: it is under notice{reason}, and ends by {one['deadline']}"
     return texts

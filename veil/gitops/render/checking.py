@@ -18,7 +18,7 @@ from veil.manifest.fates.verdicts import Verdict, verdicts_on
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.schemas import ANCHORED_KINDS, APPLIED_KINDS, ROLE_KINDS, identity_of
 from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
-from veil.manifest.validation.validate import NEEDLESS, GivenObject, refusal_of, validate, validate_and_judge
+from veil.manifest.validation.validate import GivenObject, refusal_of, validate, validate_and_judge, why_needless
 from veil.types import Obj
 
 LOCAL_CONFIG = "config.kubernetes.io/local-config"
@@ -66,8 +66,8 @@ class ObjectCheck:
         kind, name = str(dig(obj.value, ["kind"])), dig(obj.value, ["metadata", "name"])
         if obj.within and (_note(obj, LOCAL_CONFIG) or "false") != "false":
             return None
-        if kind in NEEDLESS and kind not in ROLE_KINDS:
-            self.needless.append(obj.error(("kind",), f"{kind} {name} is left out: {NEEDLESS[kind]}"))
+        if (why := why_needless(obj.value)) and kind not in ROLE_KINDS:
+            self.needless.append(obj.error(("kind",), f"{kind} {name} is left out: {why}"))
             return None
         kinds = ROLE_KINDS if kind in ROLE_KINDS else ANCHORED_KINDS
         if kind == "ReplicaSet" and self.in_sync and not dig(obj.value, ["metadata", "ownerReferences"]):

@@ -19,6 +19,7 @@ from veil.manifest.kubernetes import (
     cronjobs,
     daemonsets,
     deployments,
+    disruption_budgets,
     jobs,
     statefulsets,
     task_pools,
@@ -291,6 +292,15 @@ FORMS = (
         _shown_policy,
         as_is,
         lambda: schemas.schema("NetworkPolicy"),
+    ),
+    KubernetesForm(
+        disruption_budgets.VERSION,
+        disruption_budgets.KIND,
+        disruption_budgets.KIND,
+        disruption_budgets.ours,
+        disruption_budgets.shown,
+        as_is,
+        lambda: schemas.schema(disruption_budgets.KIND),
     ),
     KubernetesForm(
         autoscaling.V2,

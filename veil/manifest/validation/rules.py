@@ -17,7 +17,7 @@ from veil.manifest.ending import ends
 from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.fates.fields import FATES
 from veil.manifest.git_sources import broken_source
-from veil.manifest.kubernetes import cronjobs, task_pools
+from veil.manifest.kubernetes import cronjobs, disruption_budgets, task_pools
 from veil.manifest.kubernetes.once import needing_isolation, once_field, once_fields
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.network import access_limits, http_routes, ingresses, network_policies, node_ports
@@ -85,6 +85,8 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         yield from network_policies.broken(obj)
     if obj["kind"] == autoscalers.KIND:
         yield from autoscalers.broken(obj)
+    if obj["kind"] == disruption_budgets.KIND:
+        yield from disruption_budgets.broken(obj["spec"])
     if obj["kind"] in HOMES_KINDS:
         yield from _size(obj.get("spec", {}), ("spec",))
     if obj["kind"] == "Workload":

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
+from veil.kube_rules.selectors import dig
 from veil.manifest.fates.fields import NEEDS_KUBERNETES
 from veil.manifest.fates.marks import Effect
 from veil.manifest.fates.verdicts import Verdict, verdicts_on
@@ -72,7 +73,6 @@ _INSTEAD = {
 
 NEEDLESS = {
     **dict.fromkeys(("ServiceAccount", *ROLE_KINDS), NO_TOKENS),
-    "PodDisruptionBudget": "Veil drains nodes one replica at a time",
     "StorageClass": "persistent data is in directories of nodes",
 }
 """Kinds of Kubernetes without which everything runs as well here, and why."""
@@ -82,6 +82,14 @@ _INSTEAD |= dict.fromkeys(ROLE_KINDS, "leave it out here, and apply roles for pe
 
 REFUSED_KINDS = frozenset(_INSTEAD)
 """Kinds of Kubernetes that are known and not taken."""
+
+
+def why_needless(document: Any) -> str:
+    """Returns why a file's document is left out with a warning; empty for one that is not."""
+    kind, version = dig(document, ["kind"]), dig(document, ["apiVersion"])
+    if (kind, version) == ("PodDisruptionBudget", "policy/v1beta1"):
+        return "write it as policy/v1, or drains ignore it"
+    return NEEDLESS.get(kind, "") if isinstance(kind, str) else ""
 
 
 def refusal_of(kind: str) -> str:
@@ -132,8 +140,8 @@ def read_given(
     seen: dict[tuple[str, str, str], int] = {}
     for located in (one for document in load(text, file, limits=limits) for one in document.listed()):
         kind = _kind_of(located)
-        if left_out is not None and isinstance(kind, str) and kind in NEEDLESS and kind not in kinds:
-            left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
+        if left_out is not None and (why := why_needless(located.value)) and not (kind in ROLE_KINDS and kind in kinds):
+            left_out(str(located.error(("kind",), f"{kind} is left out: {why}")))
             continue
         try:
             obj, verdicts = validate_and_judge(located, kinds=kinds, rules=rules)

@@ -14,6 +14,7 @@ from veil.node.instances.location import leaf_of, replica_of
 from veil.placement.holder import Holder
 from veil.placement.log.leaves import hash_of
 from veil.rollout.instance import observed_of
+from veil.rollout.surplus import counted
 from veil.types import NamespaceId, Obj, ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 
@@ -117,6 +118,15 @@ class Holders:
         runs = self._tasks.get(workload, {}).items()
         in_slots = {key: (self._by_leaf[slot], status) for key, (slot, status) in runs if slot in self._by_leaf}
         return self._of_workload.get(workload, {}) | in_slots
+
+    def still_wanted(self, workload: ObjectId, generation: int, replicas: int) -> Places:
+        """Returns the places without those that scaling or a finished rollout has ended: a former holder can claim these."""
+        places = self.places_of(workload)
+        numbers = counted(replicas, (key.replica for key in places if key.generation == generation))
+        present = {key: place for key, place in places.items() if key.generation == generation and key.replica in numbers}
+        if sum(status.ready or status.phase == "Succeeded" for _, status in present.values()) >= replicas:
+            return present
+        return present | {key: place for key, place in places.items() if key.generation < generation}
 
     def runners_of(self, namespace: NamespaceId) -> Iterable[PeerId]:
         """Returns the nodes that hold a replica of the namespace."""

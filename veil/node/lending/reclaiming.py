@@ -18,7 +18,7 @@ from veil.node.guests import Guests
 from veil.placement.rules.eligibility import anchored
 from veil.placement.service import PlacementService
 from veil.store.journal import Binding
-from veil.types import NOTHING, Figures, ObjectId, ReplicaKey
+from veil.types import NOTHING, Figures, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.objects import Resources
 from veil.wire.steering import Steering
@@ -135,12 +135,10 @@ class Reclaiming:
     def _carry_out(self, bindings: list[Binding], now_s: int) -> None:
         notices = {binding.key: self._book.notices[binding.key.text] for binding in bindings}
         self._placement.give_notice({key: (notice.deadline_s, WORDS[notice.cause]) for key, notice in notices.items()})
-        # A workload moves one replica at a time, so that it keeps serving. A slot lets its tasks finish first.
-        turns: dict[ObjectId, ReplicaKey] = {}
-        busy = self._node.busy_slots()
+        leaving, busy = set(), self._node.busy_slots()  # a slot lets its tasks finish first
         for binding in sorted(bindings, key=lambda binding: binding.key):
             if binding.state != "superseded" and now_s >= notices[binding.key].deadline_s:
                 self._placement.reclaim(binding.key)
             elif binding.state != "reserved" and binding.key not in busy:
-                turns.setdefault(binding.object_id, binding.key)
-        self._node.draining.under_notice = frozenset(turns.values())
+                leaving.add(binding.key)
+        self._node.draining.under_notice = frozenset(leaving)

@@ -9,6 +9,7 @@ from veil.node.guest_list.capability import GuestListCapability
 from veil.node.homes.capability import HomesCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
+from veil.node.moves.capability import MovesCapability
 from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
@@ -46,6 +47,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     PlacePoolsCapability,
     TasksCapability,
     LendingCapability,
+    MovesCapability,
     RenewalCapability,
     InvitationsCapability,
     OverviewCapability,

@@ -5,7 +5,7 @@ from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.members_chain.drain import ask_to_withdraw
+from veil.members_chain.drain import ask_to_withdraw, may_validate
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
@@ -61,10 +61,11 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         name=state.viewpoint.name,
         status=state.viewpoint.status,
         clock=base.clock,
-        belongs=state.viewpoint.belongs_to_nodes,
+        steering=state.viewpoint.steering,
         astray=state.viewpoint.is_astray,
         given_up=hosting.given_up,
         withdraw=lambda: ask_to_withdraw(base.settings.directory, base.clock.now_s()),
+        validates=partial(may_validate, base.settings.directory),
         guests=state.guests,
     )
     return Execution(

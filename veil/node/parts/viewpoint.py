@@ -9,6 +9,7 @@ from veil.placement.rules.eligibility import anchored
 from veil.store.projection import Projection
 from veil.types import ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.objects import namespace_id
+from veil.wire.steering import Steering
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,10 +55,10 @@ class Viewpoint:
         """
         return self.circles.coordinates(workload) or self.may_show(workload)
 
-    def belongs_to_nodes(self, workload: ObjectId) -> bool:
-        """True if the workload's replicas are tied to their nodes."""
+    def steering(self, workload: ObjectId) -> Steering:
+        """Returns what steers the workload's replicas; the defaults for one that is gone."""
         found = anchored(self.view, workload)
-        return found is not None and found.envelope.steering.belongs_to_nodes
+        return found.envelope.steering if found is not None else Steering()
 
     def is_astray(self, replica: ReplicaKey) -> bool:
         """True if the replica's data is on another node."""

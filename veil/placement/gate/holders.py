@@ -75,6 +75,10 @@ class HolderGate:
         admitted = self._admitted.get(key)
         return admitted is not None and self.local.now() - admitted.heard_s < self.local.settings.holder_silent_s
 
+    def is_leaving(self, key: ReplicaKey) -> bool:
+        """True if the replica's holder wants to be replaced."""
+        return key in self._admitted and self._admitted[key].is_moving
+
     def review(self, *, view_changed: bool) -> tuple[list[ReplicaKey], list[ReplicaKey]]:
         """Drops and returns the holders that have long been silent, and those whose claims have ceased to count."""
         now, settings = self.local.now(), self.local.settings

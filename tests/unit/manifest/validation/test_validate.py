@@ -28,7 +28,7 @@ PEER = peer_id_text(Identity(Secret(b"p" * 32)).peer_id)
 FORMS = "Deployment, DaemonSet, StatefulSet, Job, Pod, TaskPool, HTTPRoute"
 KNOWN = (
     "Workload, Namespace, Node, Instance, GitSource, ConfigMap, Secret, PersistentVolumeClaim, CronJob, Service, Ingress, "
-    "NetworkPolicy, HorizontalPodAutoscaler"
+    "NetworkPolicy, HorizontalPodAutoscaler, PodDisruptionBudget"
 )
 
 

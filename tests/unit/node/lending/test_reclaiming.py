@@ -26,7 +26,9 @@ CLOSED = Terms(share=NOTHING, notice_s=20)
 
 
 class Lender:
-    """Adds reclaiming to a member, and stands for its agent."""
+    """Adds reclaiming to a member, and stands for its agent, and for the node that gives turns."""
+
+    verdict = "Granted"
 
     def __init__(self, member):
         self.member, service = member, member.service
@@ -39,7 +41,7 @@ class Lender:
             status=lambda: "Active",
             clock=local.clock,
             guests=self.guests,
-            belongs=lambda workload: anchored(local.view, workload).envelope.steering.belongs_to_nodes,
+            steering=lambda workload: anchored(local.view, workload).envelope.steering,
         )
         node = LendingNode(guests=self.guests, placement=service, draining=self.draining, meter=Mock(), busy_slots=tuple)
         self.reclaiming, self.change = Reclaiming(node), self.guests.lending.change
@@ -53,6 +55,8 @@ class Lender:
             for key in self.member.held() if phase else ():
                 self.member.service.status_changed(key, InstanceStatus(phase=phase, ready=True))
             await self.reclaiming.sync()
+            for key in self.draining.wanting_turns():
+                self.draining.hear(key, self.verdict)
             self.draining.sync(off_duty=False)
 
     async def restarted(self):
@@ -107,6 +111,20 @@ async def test_a_guest_moves_during_its_notice(cluster):
         await lender.run(15)
         assert cluster.holders(key) not in ([], [number])
         assert not lender.guests.book.notices
+
+
+async def test_a_refused_turn_keeps_a_guest_only_until_the_deadline(cluster):
+    async with cluster:
+        await cluster.all_bound(workload := await cluster.apply("web", 1))
+        (key,) = cluster.keys(workload)
+        (number,) = cluster.holders(key)
+        lender = Lender(cluster.members[number])
+        lender.verdict = "DisruptionBudget"
+        lender.change(CLOSED)
+        await lender.run(19)
+        assert cluster.holders(key) == [number]
+        await lender.run(3)
+        assert number not in cluster.holders(key)
 
 
 async def test_a_guest_leaves_at_closing_time_and_returns_at_opening_time(cluster):

@@ -81,7 +81,7 @@ class AmongLiars(Whole):
         self.local, self.numbers = self.node.work.placement.local, count(1)
         self.noted = []
         self.local.epoch = parts_of(key_epoch_of([HOME.peer_id, self.member.peer, self.liars[0].peer], 2), HOME.peer_id)
-        self.tasks = next(part for part in self.node.capabilities if isinstance(part, TasksCapability))
+        self.tasks = self.capability(TasksCapability)
         self.node.state.follower.caught_up = True
         await self.node.upkeep.membership.sync()
         for machine in self.machines[1:]:
@@ -108,14 +108,14 @@ class AmongLiars(Whole):
         main = pod_spec("okapi-sealed")["containers"][0] | {"ports": [{"containerPort": 80}]}
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
-        await self._apply(SECRET, "login", {"data": {"word": base64.b64encode(TASK_SECRET).decode()}})
-        await self._apply(kinds["PersistentVolumeClaim"], "data", claim)
-        await self._apply(WORKLOAD, "hello", {"replicas": 3, "confidential": True, "template": {"containers": [main]}})
-        await self._apply(WORKLOAD, "db", {"confidential": True, "template": {"containers": [main], "volumes": volumes}})
-        await self._apply(kinds["Service"], "web", {"selector": {"veil.dev/workload": "hello"}, "ports": [{"port": 80}]})
-        await self._apply(TASKPOOL, "pool", {"slot": {"cpu": "2", "memory": "8Gi"}})
+        await self.apply(SECRET, "login", {"data": {"word": base64.b64encode(TASK_SECRET).decode()}})
+        await self.apply(kinds["PersistentVolumeClaim"], "data", claim)
+        await self.apply(WORKLOAD, "hello", {"replicas": 3, "confidential": True, "template": {"containers": [main]}})
+        await self.apply(WORKLOAD, "db", {"confidential": True, "template": {"containers": [main], "volumes": volumes}})
+        await self.apply(kinds["Service"], "web", {"selector": {"veil.dev/workload": "hello"}, "ports": [{"port": 80}]})
+        await self.apply(TASKPOOL, "pool", {"slot": {"cpu": "2", "memory": "8Gi"}})
 
-    async def _apply(self, kind, name, spec):
+    async def apply(self, kind, name, spec):
         """Admits the object as the API does, and writes it to the chain."""
         writer, base = Mock(wraps=FakeWriter()), self.node.base
         verbs = Verbs(self.world.store, writer, base.clock, base.random)
@@ -163,11 +163,19 @@ class AmongLiars(Whole):
 
     def win(self, machine):
         """Returns a true claim of ``machine`` to the first replica of each workload."""
-        leaves, members = [self.leaf(machine, workload) for workload in WORKLOADS], (self.machines[0], self.member)
-        return [ReplicaClaim(self.append(leaf), Endorsements(signatures=self.signatures(leaf, members))) for leaf in leaves]
+        return [self.true_claim(machine, workload) for workload in WORKLOADS]
 
-    def batch(self, claim, status=RUNNING):
-        record = StatusRecord(number=next(self.numbers), report=Renew(claim.bound, status), endorsements=claim.endorsements)
+    def true_claim(self, machine, workload, **fields):
+        leaf = self.leaf(machine, workload, **fields)
+        return ReplicaClaim(self.append(leaf), Endorsements(signatures=self.signatures(leaf, (self.machines[0], self.member))))
+
+    def capability(self, kind):
+        return next(part for part in self.node.capabilities if isinstance(part, kind))
+
+    def batch(self, claim, status=RUNNING, *, moving=False):
+        record = StatusRecord(
+            number=next(self.numbers), report=Renew(claim.bound, status, moving), endorsements=claim.endorsements
+        )
         return pad_to_class(encode(StatusBatch(entries=(record,))))
 
     async def send(self, machine, protocol, message):

@@ -2,16 +2,14 @@
 
 import pytest
 
-from tests.doubles.clocks import LoopClock
 from tests.unit.access.questions import OF_THE_MESH
-from tests.unit.access.whole_node import OWNER, SPACE, whole_node
-from tests.unit.node.lying.among_liars import HOLDERS_GET, HOME, HOST, LIAR, RUNNING, AmongLiars
+from tests.unit.access.whole_node import OWNER, SPACE
+from tests.unit.node.lying.among_liars import HOLDERS_GET, HOST, LIAR, RUNNING
 from tests.unit.node.lying.false_claims import all_lies, appended, claiming, countersigned, with_all_signatures
 from veil.access.table import REQUESTS
 from veil.chain.records import Right
 from veil.mesh.ports import PeerState
 from veil.node.homes.keeper import LISTEN_S
-from veil.node.parts import foundation
 from veil.placement.committee.holders import KnownHolders
 from veil.placement.gate import holders
 from veil.placement.gate.claims import ReplicaClaim
@@ -27,14 +25,6 @@ pytestmark = pytest.mark.looptime
 
 NEW, UPDATING = ENDORSEMENTS.since, TASK_POOLS.since
 with_and_without_channel = pytest.mark.parametrize("has_channel", [False, pytest.param(True, marks=pytest.mark.long)])
-
-
-@pytest.fixture
-async def world(tmp_path, monkeypatch):
-    monkeypatch.setattr(foundation, "SystemClock", LoopClock)
-    async with whole_node(tmp_path, kind=AmongLiars, identity=HOME) as world:
-        yield world
-        await world.tasks.close()
 
 
 async def begin(world, least_version, *, has_channel=False, is_held=True):

@@ -1,0 +1,16 @@
+"""Gives each test a whole node among liars, in virtual time."""
+
+import pytest
+
+from tests.doubles.clocks import LoopClock
+from tests.unit.access.whole_node import whole_node
+from tests.unit.node.lying.among_liars import HOME, AmongLiars
+from veil.node.parts import foundation
+
+
+@pytest.fixture
+async def world(tmp_path, monkeypatch):
+    monkeypatch.setattr(foundation, "SystemClock", LoopClock)
+    async with whole_node(tmp_path, kind=AmongLiars, identity=HOME) as world:
+        yield world
+        await world.tasks.close()

@@ -1,0 +1,31 @@
+"""Adds the turns of drains, and PodDisruptionBudgets, to the node."""
+
+from collections.abc import Mapping
+
+from veil.manifest.kubernetes.disruption_budgets import KIND
+from veil.mesh.ports import Handler
+from veil.node.loop import Periodic
+from veil.node.moves.asking import TurnRequests
+from veil.node.moves.judge import TurnJudge
+from veil.node.parts.capability import Capability, CoreParts
+from veil.wire.placement.moves import MOVE_TURNS
+
+ASK_S, STATUS_S, STATUS_REST_S = 1.0, 15.0, 1.0
+
+
+class MovesCapability(Capability):
+    """Plays both roles: the node that drains, and the node that gives turns."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._judge = TurnJudge(node)
+        self._requests = TurnRequests(node, self._judge.serve)
+
+    def loops(self) -> list[Periodic]:
+        statuses, kinds = self._judge.sync_statuses, (KIND, "Instance")
+        return [
+            Periodic("turns to leave", self._requests.sync, ASK_S, needs_chain=True),
+            Periodic("disruption budgets", statuses, STATUS_S, rest_s=STATUS_REST_S, needs_chain=True, woken_by_kinds=kinds),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {MOVE_TURNS: self._judge.serve}

@@ -1,0 +1,156 @@
+"""Gives turns to the holders that ask, and keeps the status of PodDisruptionBudgets.
+
+The acting home node decides, because only home nodes read budgets and labels, and a lie would harm their own workloads. Without
+one, the coordinator applies the strategy alone. A replica counts as leaving once it has a turn, and also while its holder says
+so without one. So a node that takes over needs no state, and the drains of older nodes count too.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from veil.api.kubernetes.pods import labels_of_pod
+from veil.errors import ManifestInvalid
+from veil.manifest.kubernetes import disruption_budgets
+from veil.manifest.kubernetes.disruption_budgets import KIND, is_unshared
+from veil.manifest.kubernetes.task_pools import is_pool, is_task
+from veil.manifest.validation.validate import validate
+from veil.manifest.values.conditions import conditions_of, new_condition
+from veil.manifest.values.located import Located
+from veil.node.instances.location import replica_of
+from veil.node.instances.replicas import instances_of, object_of
+from veil.node.parts.capability import CoreParts
+from veil.objects import revisions
+from veil.rollout.disruptions import BudgetCount, CountedPod, budget_spares, count_budget, strategy_spares
+from veil.rollout.instance import desired_of, observed_of, settled
+from veil.rollout.state import RUNNING
+from veil.store.envelopes import envelope_of
+from veil.store.projection import Projection
+from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
+from veil.wire import compatibility
+from veil.wire.codec import decode, encode
+from veil.wire.objects import KINDS, namespace_id
+from veil.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuestion
+from veil.wire.placement.rounds import Leaf
+
+
+def anchored_budgets(projection: Projection, namespace: NamespaceId) -> dict[str, Generation]:
+    """Returns the generation of each budget of the namespace, by name. Every node sees these."""
+    rows = (row for row in projection.objects(KINDS[KIND]) if namespace_of(row.object_id) == namespace and not row.deleting)
+    return {envelope.name: row.generation for row in rows if (envelope := envelope_of(row)) is not None}
+
+
+class TurnJudge:
+    """Answers draining nodes from the holders that this node's gate has admitted."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._state, self._placement, self._clock = node.state, node.work.placement, node.base.clock
+        self._store, self._holders, self._peer = node.state.store, node.state.reports.holders, node.base.identity.peer_id
+        self._granted_s: dict[Leaf, float] = {}
+        """When each turn was last given. It counts for a lease, and the holder's status says the rest."""
+
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers a TurnsQuestion. Raises WireInvalid."""
+        question = decode(payload, TurnsQuestion)
+        keys = [ReplicaKey(ObjectId(of), Generation(generation), replica) for of, generation, replica in question.replicas]
+        is_acting = self._state.acting.of(question.namespace, compatibility.DISRUPTION_BUDGETS) == self._peer
+        leaves = {}
+        for key in keys:
+            holder, _ = self._holders.places_of(key.object_id).get(key, (None, None))
+            is_ours = key.namespace_id == question.namespace and (is_acting or self._placement.coordinates(key.object_id))
+            if is_ours and holder is not None and holder.peer == sender and self._state.follower.caught_up:
+                leaves[key] = holder.bound.leaf
+        verdicts = self._give_turns(leaves, with_budgets=is_acting) if leaves else {}
+        return encode(TurnsAnswer(tuple(verdicts.get(key, "Unjudged") for key in keys)))
+
+    def _give_turns(self, leaves: dict[ReplicaKey, Leaf], *, with_budgets: bool) -> dict[ReplicaKey, MoveVerdict]:
+        namespace = max(self._state.view.names(key.object_id)[0] for key in leaves)
+        pods, budgets = self._pods(namespace), self._budgets(namespace) if with_budgets else []
+        verdicts: dict[ReplicaKey, MoveVerdict] = {}
+        for key in sorted(leaves.keys() & pods.keys()):
+            before, pods[key] = pods[key], replace(pods[key], is_leaving=True)
+            verdicts[key] = self._verdict(self._store.get("Workload", namespace, before.workload), key, pods, budgets)
+            if verdicts[key] == "Granted":
+                self._granted_s[leaves[key]] = self._clock.monotonic_s()
+            else:
+                self._granted_s.pop(leaves[key], None)
+                pods[key] = before
+        return verdicts
+
+    def _verdict(
+        self, workload: Obj, key: ReplicaKey, pods: dict[ReplicaKey, CountedPod], budgets: list[Obj] | None
+    ) -> MoveVerdict:
+        """The strategy binds only servers that get a successor: one that waits with its data would hold up the rest for good."""
+        if budgets is None:
+            return "BudgetUnknown"
+        if not all(budget_spares(spec, pods[key], pods.values()) for spec in budgets):
+            return "DisruptionBudget"
+        desired = desired_of(workload)
+        is_exempt = desired.ends or is_pool(workload) or self._state.viewpoint.steering(key.object_id).belongs_to_nodes
+        return "Granted" if is_exempt or strategy_spares(desired, pods[key], pods.values()) else "ReplicasUnavailable"
+
+    def _budgets(self, namespace: str) -> list[Obj] | None:
+        """Returns the specs; None while the chain has a budget that this node cannot read."""
+        budgets = list(filter(_is_valid, self._store.list(KIND, namespace)))
+        read = {budget["metadata"]["name"]: budget["metadata"]["generation"] for budget in budgets if not is_unshared(budget)}
+        is_complete = anchored_budgets(self._state.projection, namespace_id(namespace)).items() <= read.items()
+        return [budget["spec"] for budget in budgets] if is_complete else None
+
+    def _pods(self, namespace: str) -> dict[ReplicaKey, CountedPod]:
+        oldest_s = self._clock.monotonic_s() - self._placement.local.settings.lease_s
+        self._granted_s = {leaf: at_s for leaf, at_s in self._granted_s.items() if at_s > oldest_s}
+        pods: dict[ReplicaKey, CountedPod] = {}
+        for workload in self._store.list("Workload", namespace):
+            if not is_task(workload):
+                with suppress(KeyError, TypeError, ValueError, AttributeError):  # another member's node may write any spec
+                    pods |= self._pods_of(workload)
+        return pods
+
+    def _pods_of(self, workload: Obj) -> dict[ReplicaKey, CountedPod]:
+        desired, pods = desired_of(workload), {}
+        places = self._holders.still_wanted(object_of(workload), desired.generation, desired.replicas)
+        for instance in instances_of(self._store, object_of(workload)):
+            key, observed = replica_of(instance), observed_of(instance)
+            revision = revisions.of_instance(self._store, instance)
+            template = (revision["spec"]["workload"] if revision else workload)["spec"].get("template") or {}
+            is_running = key in places and observed.phase == RUNNING
+            pods[key] = CountedPod(
+                workload=workload["metadata"]["name"],
+                replicas=desired.replicas,
+                labels=labels_of_pod(instance, template),
+                is_running=is_running,
+                is_ready=is_running and observed.ready,
+                is_available=is_running and settled(workload, instance, self._clock.now_s()).ready,
+                is_leaving=is_running and (places[key][0].bound.leaf in self._granted_s or self._placement.is_leaving(key)),
+            )
+        return pods
+
+    async def sync_statuses(self) -> None:
+        """Writes the status of each budget of which this node is a home node. Level-triggered."""
+        for namespace in self._store.namespaces(KIND):
+            if self._peer in self._state.view.access.homes(namespace_id(namespace)):
+                pods = self._pods(namespace).values()
+                for budget in filter(_is_valid, self._store.list(KIND, namespace)):
+                    status = _status_of(budget, count_budget(budget["spec"], pods), rfc3339(self._clock.now_s()))
+                    if status != budget.get("status"):
+                        self._store.put({**budget, "status": status})
+
+
+def _status_of(budget: Obj, count: BudgetCount, now: str) -> Obj:
+    reason = "SufficientPods" if count.allowed else "InsufficientPods"
+    return {
+        "observedGeneration": budget["metadata"].get("generation", 0),
+        "expectedPods": count.expected,
+        "currentHealthy": count.healthy,
+        "desiredHealthy": count.desired,
+        "disruptionsAllowed": count.allowed,
+        "conditions": [new_condition("DisruptionAllowed", count.allowed > 0, reason, "", before=conditions_of(budget), now=now)],
+    }
+
+
+def _is_valid(budget: Obj) -> bool:
+    """Only the node that sealed a budget has checked it, if any."""
+    try:
+        validate(Located(disruption_budgets.ours({"kind": KIND, "metadata": {"name": "budget"}, "spec": budget.get("spec")})))
+    except ManifestInvalid:
+        return False
+    return True
