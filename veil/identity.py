@@ -15,6 +15,7 @@ import base58
 from nacl.bindings import crypto_sign_ed25519_pk_to_curve25519
 from nacl.exceptions import BadSignatureError, CryptoError
 from nacl.public import PublicKey, SealedBox
+from nacl.secret import SecretBox
 from nacl.signing import SigningKey, VerifyKey
 
 from veil.errors import ConfigInvalid, SignatureInvalid, Untrusted
@@ -79,6 +80,31 @@ def cluster_id(chain_id: int, registry: Address) -> ClusterId:
     return ClusterId(hashlib.sha256(b"veil/cluster.1" + chain_id.to_bytes(32, "big") + bytes.fromhex(registry[2:])).digest())
 
 
+class DiskKey:
+    """Seals what a node keeps of tenants' objects in its own files (XSalsa20-Poly1305). It follows from ``peer.key``."""
+
+    TAG = b"\0sealed.1"
+    """No JSON and no message begins like this."""
+
+    def __init__(self, seed: Secret) -> None:
+        self._box = SecretBox(hashlib.blake2b(key=seed.reveal(), person=b"veil disk key", digest_size=32).digest())
+
+    def seal(self, plaintext: bytes) -> bytes:
+        return self.TAG + self._box.encrypt(plaintext) if plaintext else b""
+
+    def open(self, stored: bytes) -> bytes:
+        """Returns the plaintext, also of what 0.8.0 stored without a seal. Raises ConfigInvalid."""
+        if not stored.startswith(self.TAG):
+            return stored
+        try:
+            return self._box.decrypt(stored[len(self.TAG) :])
+        except CryptoError as error:
+            raise ConfigInvalid(
+                "peer.key does not open what this node has stored",
+                hint="put its own peer.key back, or give the new key a new directory",
+            ) from error
+
+
 class Identity:
     """This node's Ed25519 key. Signs and opens; never shows its seed but to :meth:`save`."""
 
@@ -110,6 +136,10 @@ class Identity:
     def seed(self) -> Secret:
         """For the libp2p host, which needs the private key itself."""
         return self._seed
+
+    @property
+    def disk_key(self) -> DiskKey:
+        return DiskKey(self._seed)
 
     def sign(self, data: bytes) -> bytes:
         """64 bytes. Callers put the cluster and a message tag into ``data`` (:mod:`veil.wire.signed`)."""

@@ -18,6 +18,7 @@ from bench.day.replicas import Replicas
 from bench.day.silence import FOR_EVER, set_announced, set_renewed
 from bench.day.timeline import Timeline
 from tests.unit.placement.simulator import doubles
+from veil.identity import Identity
 from veil.placement import effects as asks
 from veil.placement.rules.ranking import Ranking, shard_of
 from veil.placement.settings import SILENT_LEASES
@@ -67,7 +68,9 @@ class Cluster:
         number = len(self.nodes)
         journal = doubles.MemoryJournal()
         if number < COMMITTEE:
-            journal.rounds = self.journals.enter_context(closing(Journal(self._directory / f"{number}.db"))).rounds
+            journal.rounds = self.journals.enter_context(
+                closing(Journal(self._directory / f"{number}.db", Identity.generate().disk_key))
+            ).rounds
         node: Node = make_node(number, site, size, self._around, journal, lambda: self._bindings_changed(node))
         self.nodes[node.peer] = node
         self.members += [node] if node.is_member else []

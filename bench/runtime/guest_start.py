@@ -12,11 +12,13 @@ import time
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+from veil.identity import DiskKey
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.runtime.machine.cgroups import CgroupLimits
 from veil.runtime.ports import ContainerSpec
+from veil.types import Secret
 
 WHOLE = CgroupLimits(memory_bytes=2 << 30, pids=8000)
 SHARE = CgroupLimits(memory_bytes=1 << 30, pids=4000, cpu_milli=300)
@@ -32,7 +34,7 @@ async def connect(private: PrivateContainerd, *, guest: bool) -> ContainerdRunti
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=f"{private.cgroup_parent}/{name}",
-        confinement=Confinement(user_namespaces=True, own_machines=True, groups=guest),
+        confinement=Confinement(key=DiskKey(Secret(bytes(32))), user_namespaces=True, own_machines=True, groups=guest),
     )
     await runtime.start_driver()
     await runtime.limit(WHOLE, SHARE if guest else None)

@@ -10,13 +10,14 @@ from typing import Any
 from tests.integration.runtime.unpacked import runsc
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.plan.keys import DesiredInstance
+from veil.identity import DiskKey
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.store.journal import Journal
-from veil.types import Generation, ObjectId, ReplicaKey, SystemClock
+from veil.types import Generation, ObjectId, ReplicaKey, Secret, SystemClock
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Resources
 from veil.wire.placement.rounds import InstanceStatus
@@ -46,7 +47,7 @@ class Machine:
         for runtime in (self.runtime, self.beside):
             await runtime.start_driver()
             await runtime.import_image(BUSYBOX_IMAGE, archive)
-        self.journal = Journal(self.directory / "journal.db")
+        self.journal = Journal(self.directory / "journal.db", DiskKey(Secret(bytes(32))))
         self.agent = Agent(
             self.runtime, self.journal, SystemClock(), self.directory / "logs", self._heard, setup=AgentSetup(node="bench")
         )
@@ -109,6 +110,7 @@ class Machine:
             runc_root=self.private.runc_root if namespace == "bench" else None,
             cgroup_parent=self.private.cgroup_parent,
             confinement=Confinement(
+                key=DiskKey(Secret(bytes(32))),
                 user_namespaces=True,
                 classes=offered_classes([(GVISOR, str(found))] if (found := runsc()) else (), "", self.directory / "launchers"),
             ),

@@ -10,6 +10,7 @@ from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
+from veil.identity import DiskKey
 from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes, only_own_kernels
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.docker import DockerRuntime
@@ -60,7 +61,9 @@ def registries_of(settings: NodeSettings) -> Registries:
     )
 
 
-def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *, for_containers: bool = True) -> Runtime:
+def make_runtime(
+    settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *, for_containers: bool = True, key: DiskKey | None = None
+) -> Runtime:
     """Returns the driver, not started yet. One that is not ``for_containers`` makes none. Raises ConfigInvalid."""
     if settings.runtime == "kubernetes":
         raise ConfigInvalid(
@@ -90,6 +93,7 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
             own_profile=for_containers,
             classes=classes.offered,
             own_machines=for_containers,
+            key=key,
         ),
         registries=registries_of(settings),
         image_max_bytes=settings.image_max_gib << 30,

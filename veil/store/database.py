@@ -29,8 +29,7 @@ logger = logging.getLogger(__name__)
 def open_cache(path: Path | None, schema: str, version: int) -> sqlite3.Connection:
     """A cache with ``schema``; a file that is damaged or of another version is replaced by an empty one.
 
-    Its owner alone can read it: what is sealed on its way is open in it. None keeps it in memory. Raises StorageUnavailable when
-    the place cannot be written.
+    Its owner alone can read it. None keeps it in memory. Raises StorageUnavailable when the place cannot be written.
     """
     try:
         return _open_cache(path, schema, version)

@@ -20,10 +20,12 @@ from typing import Literal
 
 import msgspec
 
-from veil.errors import NotFound, Refused
+from veil.errors import ConfigInvalid, NotFound, Refused
+from veil.identity import DiskKey
 from veil.store.database import open_cache
 from veil.store.groups import GroupOf, Groups, Name
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
+from veil.store.sealed_columns import seal_columns
 from veil.types import Clock, Obj, Random, SystemClock, SystemRandom, metadata_of, rfc3339
 
 WATCH_WINDOW_EVENTS = 4096
@@ -95,6 +97,7 @@ class ObjectStore:
 
     ``reserve_rv(count)`` gives the first of ``count`` resourceVersions that nobody was or will be given (the journal's
     counter): versions rise over restarts and when ``store.db`` is lost. ``path`` None keeps everything in memory.
+    A file needs a ``key``, which seals each object: a Secret's value can stand in an object of any kind.
     """
 
     def __init__(
@@ -102,9 +105,12 @@ class ObjectStore:
         path: Path | None,
         *,
         reserve_rv: Callable[[int], int],
+        key: DiskKey | None = None,
         clock: Clock | None = None,
         random: Random | None = None,
     ) -> None:
+        assert key is not None or path is None, "objects reach a file only sealed"
+        self._key = key
         self._reserve_rv = reserve_rv
         self._clock = clock or SystemClock()
         self._random = random or SystemRandom()
@@ -127,8 +133,17 @@ class ObjectStore:
         self._reserved_end = self._rv + RV_BLOCK
 
     def _load(self) -> None:
+        if self._key is None:
+            return
+        seal_columns(self._database, self._key, {"api_objects": "object"})
         for kind, namespace, name, data in self._database.execute("SELECT kind, namespace, name, object FROM api_objects"):
-            self._objects.setdefault(kind, {})[namespace, name] = msgspec.json.decode(data)
+            objects = self._objects.setdefault(kind, {})
+            try:
+                objects[namespace, name] = msgspec.json.decode(self._key.open(data))
+            except ConfigInvalid:
+                self._dirty.add((kind, namespace, name))
+        if self._dirty:
+            logger.warning("peer.key does not open %d objects in store.db, so the node reads them again", len(self._dirty))
 
     def close(self) -> None:
         if self._later is not None:
@@ -282,7 +297,7 @@ class ObjectStore:
             self._orders.pop(key[0], None)
         for groups in self._groups.get(key[0], {}).values():
             groups.changed(key[1:])
-        if key[0] not in self.unwritten_kinds:
+        if self._key is not None and key[0] not in self.unwritten_kinds:
             self._dirty.add(key)
         self._flush()
         self._window(key[0]).add(event)
@@ -301,10 +316,12 @@ class ObjectStore:
         self._flush()
 
     def _flush(self) -> None:
-        if self._batches or not self._dirty:
+        if self._batches or not self._dirty or self._key is None:
             return
         gone = [key for key in self._dirty if key[1:] not in self._objects[key[0]]]
-        kept = [(*key, msgspec.json.encode(self._objects[key[0]][key[1:]])) for key in self._dirty.difference(gone)]
+        kept = [
+            (*key, self._key.seal(msgspec.json.encode(self._objects[key[0]][key[1:]]))) for key in self._dirty.difference(gone)
+        ]
         database = self._database
         try:
             database.execute("BEGIN IMMEDIATE")

@@ -5,6 +5,7 @@ import asyncio
 import sys
 from pathlib import Path
 
+from tests.doubles.disk_key import DISK_KEY
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.process import ProcessRuntime
@@ -29,7 +30,7 @@ async def run(directory: Path, count: int) -> None:
     await runtime.start_driver()
     agent = Agent(
         runtime,
-        Journal(directory / "journal.db"),
+        Journal(directory / "journal.db", DISK_KEY),
         SystemClock(),
         directory / "logs",
         lambda key, status: None,

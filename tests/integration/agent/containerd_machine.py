@@ -9,6 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.waiting import ENOUGH_S, until
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.dataset_guard import DatasetGuard
@@ -52,7 +53,7 @@ def connect(private: PrivateContainerd) -> ContainerdRuntime:
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        confinement=Confinement(user_namespaces=True),
+        confinement=Confinement(key=DISK_KEY, user_namespaces=True),
         registries=Registries(listed=("127.0.0.1",)),  # where that of the tests is
     )
 
@@ -67,7 +68,7 @@ class Machine:
         self.runtime = connect(private)
         self.subnet = subnet_of(directory)
         self.networks = networks_of(directory)
-        self.journal = Journal(directory / "journal.db")
+        self.journal = Journal(directory / "journal.db", DISK_KEY)
         self.datasets: DatasetGuard | None = None
         self.share: Figures | None = None
         self.agent = self.new_agent()

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.disk_key import write_peer_key
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.unit.node.instances.journaled import binding_of
 from veil.agent.plan.keys import DesiredInstance
@@ -42,6 +43,7 @@ async def test_the_kernels_kill_is_told_from_the_same_exit_code(machine: Machine
 
 
 async def stop_containers(machine: Machine) -> tuple[int | None, str]:
+    write_peer_key(machine.directory)
     settings = {
         "VEIL_NODE_NAME": machine.node,
         "VEIL_CHAIN_RPC": "http://127.0.0.1:1",

@@ -13,6 +13,7 @@ from typing import Any
 import psutil
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.integration.agent import agent_process
 from tests.waiting import ENOUGH_S, until
 from veil.agent.agent import Agent, AgentSetup
@@ -35,7 +36,7 @@ class Machine:
 
     async def start(self) -> Agent:
         await self.runtime.start_driver()
-        self.journal = Journal(self.directory / "journal.db")
+        self.journal = Journal(self.directory / "journal.db", DISK_KEY)
         self.agent = Agent(
             self.runtime,
             self.journal,

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.chain.registry import FAKE_PARTS
+from tests.doubles.disk_key import DISK_KEY
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
@@ -98,7 +99,7 @@ async def test_a_multisig_that_is_paid_names_the_operator(place: Place) -> None:
 
 async def test_a_journal_that_was_lost_does_not_get_the_key_share_back(place: Place) -> None:
     """The registry forgets which journal has it when the operator changes."""
-    (following, following_key), journal = await an_account(place, "following.key"), Journal(place.home / "journal.db")
+    (following, following_key), journal = await an_account(place, "following.key"), Journal(place.home / "journal.db", DISK_KEY)
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
     identity = Identity.load(place.home / "peer.key")

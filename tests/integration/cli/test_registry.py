@@ -8,6 +8,7 @@ from typing import Any
 import click
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.integration.cli.registry_place import DELAY_S, Place, make
 from veil.chain.governance.time_to_leave import RESOLVE_PERIOD_S, UNBOND_PERIOD_S
 from veil.chain.governance.unsigned import checksum
@@ -51,7 +52,7 @@ async def test_a_node_joins_and_leaves(place: Place) -> None:
     await place.refused(1, "NODE_ADMIN", "node", "approve", place.peer)
     assert (await place.as_admin("node", "approve", place.peer))["status"] == "Active"
     assert (await place.node("node", "stake", "1.5"))["stakeEther"] == "1.5"
-    journal = Journal(place.home / "journal.db")
+    journal = Journal(place.home / "journal.db", DISK_KEY)
     journal.bindings.put(REPLICA)
     await place.refused(1, "1 replicas may still run on its machine", "node", "leave")
     journal.bindings.remove(*REPLICA.key)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.integration.runtime import private_dockerd
 from tests.integration.runtime.guests.lender import Lender, lending
 from tests.integration.runtime.private_dockerd import PrivateDockerd
@@ -26,7 +27,7 @@ def connect_containerd(private: PrivateContainerd) -> Callable[[], ContainerdRun
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        confinement=Confinement(user_namespaces=True, own_machines=True),
+        confinement=Confinement(key=DISK_KEY, user_namespaces=True, own_machines=True),
     )
 
 
@@ -58,7 +59,9 @@ def connect_gvisor(private: PrivateContainerd, tmp_path: Path) -> Callable[[], C
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
         confinement=Confinement(
-            user_namespaces=True, classes=offered_classes([("runc", ""), ("gvisor", str(program))], "", tmp_path / "launchers")
+            key=DISK_KEY,
+            user_namespaces=True,
+            classes=offered_classes([("runc", ""), ("gvisor", str(program))], "", tmp_path / "launchers"),
         ),
     )
 

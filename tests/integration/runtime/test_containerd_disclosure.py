@@ -1,6 +1,7 @@
 """What the owner's container learns of the machine below it, and what it reads of itself instead."""
 
 import os
+import subprocess
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -9,7 +10,9 @@ import psutil
 import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
@@ -80,3 +83,32 @@ async def test_with_the_machines_processes_it_has_the_machines_memory(runtime: C
     await runtime.create(replace(spec, host_pid=True))
     await runtime.start("it")
     assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == psutil.virtual_memory().total
+
+
+def files_with(text: str, private: PrivateContainerd) -> set[str]:
+    places = [private.directory / "root", private.runc_root, f"{private.directory}/state/", private.log_file]
+    search = subprocess.run(["grep", "-rlF", text, *places], capture_output=True, text=True, check=False)
+    return {Path(line).name for line in search.stdout.splitlines()}
+
+
+@pytest.mark.parametrize(("maker", "readable_in"), [("today", set()), ("0.8.0", {"meta.db", "config.json"})])
+async def test_variables_and_arguments_reach_no_file_and_outlast_a_reboot(
+    runtime: ContainerdRuntime, private: PrivateContainerd, tmp_path: Path, maker: str, readable_in: set[str]
+) -> None:
+    canary, log, memory = f"okapi-of-{maker}", tmp_path / "log", private.directory / "veil-launches"
+    if maker == "0.8.0":
+        runtime._launches.sealed = lambda spec: spec
+    command = ["sh", "-c", "sleep 1000; true", canary]
+    await runtime.create(
+        ContainerSpec(id="kept", image=BUSYBOX_IMAGE, command=command, env={"WORD": canary}, stdout=log, stderr=log)
+    )
+    for has_rebooted in (False, True):
+        if has_rebooted:
+            unmount_below(memory)
+        await runtime.start("kept")
+        seen = await runtime.exec("kept", ["sh", "-c", "echo $WORD; cat /proc/1/cmdline /proc/1/environ"])
+        assert seen.output.count(canary.encode()) == 3
+        assert files_with(canary, private) == readable_in
+        await runtime.stop("kept", grace_s=0)
+    await runtime.delete("kept")
+    assert not list(memory.glob("*/specs/kept"))

@@ -13,6 +13,7 @@ from typing import Any
 import psutil
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.first_process import first_process
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import NotFound, RuntimeUnavailable
@@ -51,7 +52,7 @@ class Node:
             snapshotter="overlayfs",
             runc_root=one.runc_root,
             cgroup_parent=one.cgroup_parent,
-            confinement=Confinement(user_namespaces=True),
+            confinement=Confinement(key=DISK_KEY, user_namespaces=True),
         )
 
     async def up(self) -> None:
@@ -191,9 +192,9 @@ async def test_a_task_s_directory_that_is_left_is_not_in_the_way_for_ever(
     (rootfs / "file").touch()
     create, refusals = node.runtime._tasks.create, []
 
-    async def create_or_refuse(*arguments: Any) -> int:
+    async def create_or_refuse(*arguments: Any, **options: Any) -> int:
         try:
-            return await create(*arguments)
+            return await create(*arguments, **options)
         except BundleLeft as left:
             refusals.append(left.bundle.name)
             if goes:

@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.integration.runtime.waiting import PATIENCE_S
 from tests.waiting import until
 from veil.agent.machine.capacity import SYSTEM_RESERVE
@@ -581,7 +582,7 @@ async def test_a_root_that_is_no_overlay(private: PrivateContainerd, archive: Pa
         snapshotter="native",
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        confinement=Confinement(user_namespaces=True),
+        confinement=Confinement(key=DISK_KEY, user_namespaces=True),
     )
     await one.start_driver()
     try:

@@ -10,6 +10,7 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import OPERATOR, World
 from veil import __version__, metrics
 from veil.errors import ChainUnavailable, ConfigInvalid
@@ -57,7 +58,7 @@ async def world() -> World:
 
 def membership(world: World, tmp_path: Path, **parts: object) -> tuple[Membership, Published, list[str]]:
     chain, addresses = Published(world), ["/ip4/10.0.0.1/tcp/1"]
-    journal = Journal(tmp_path / "journal.db")
+    journal = Journal(tmp_path / "journal.db", DISK_KEY)
     claims = parts.pop("claims", ShareClaims(world.identity, world.projection, journal.id, lambda: True))
     where = {name: parts.pop(name) for name in ("bootstrap", "local") if name in parts}
     made = Membership(

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 import pytest
 from cryptography import x509
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
@@ -297,7 +298,7 @@ async def test_a_check_may_give_a_reason_of_its_own() -> None:
 
 
 async def test_a_disk_that_takes_no_writes_or_is_full_is_a_problem(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    journal = Journal(tmp_path / "journal.db")
+    journal = Journal(tmp_path / "journal.db", DISK_KEY)
     disk = DiskCheck(journal, tmp_path)
     await disk.sync()
     assert disk.problem == ""

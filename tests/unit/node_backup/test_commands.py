@@ -13,6 +13,7 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.founding.lines import CHARTER, LINE
 from veil.agent.volumes.data_directories import DataDirectories, KeptData
 from veil.agent.volumes.made_claims import MadeClaims
@@ -73,7 +74,7 @@ def veil(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
     write_answers(old, OperatorAnswers(CHARTER, "lab", "127.86.255.1", 100, "", organisation="lab"))
     replace_file(ChainFiles(old).address, b'{"host": "127.86.255.1"}')
     ChainFiles(old).write_peers({"a" * 40: "city.example:4003"})
-    with closing(Journal(old / "journal.db")) as journal:
+    with closing(Journal(old / "journal.db", DISK_KEY)) as journal:
         journal.shares.put(Epoch(1), Secret(b"never saved"))
         journal.usage.add(PeerId(b"lender"), [], 77)
         assert "warning" not in command("node backup file --dir old")
@@ -98,7 +99,7 @@ def test_each_restore_is_a_new_journal_with_the_old_usage(veil: Veil, monkeypatc
     veil("node restore - --dir second")
     ids = set()
     for name in ("old", "first", "second"):
-        with closing(Journal(Path(name, "journal.db"))) as journal:
+        with closing(Journal(Path(name, "journal.db"), DISK_KEY)) as journal:
             ids.add(journal.id)
             assert (journal.usage.counted_ms(PeerId(b"lender")), bool(journal.shares.epochs())) == (77, name == "old")
     assert len(ids) == 3

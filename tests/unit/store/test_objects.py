@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.seeds import SEED
 from tests.waiting import ENOUGH_S
 from veil.errors import NotFound
@@ -203,14 +204,14 @@ async def test_a_reader_that_falls_behind_is_told() -> None:
 def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path) -> None:
     reserve = Reserver()
     path = tmp_path / "store.db"
-    store = ObjectStore(path, reserve_rv=reserve)
+    store = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
     for index in range(RV_BLOCK + 5):
         store.put(obj("a", index=index))
     assert reserve.calls == 2
     last = store.resource_version
     store.close()
 
-    again = ObjectStore(path, reserve_rv=reserve)
+    again = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
     assert again.get("Workload", "default", "a")["spec"]["index"] == RV_BLOCK + 4
     assert again.resource_version > last
     with pytest.raises(Gone):
@@ -220,7 +221,7 @@ def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path) -> Non
     again.close()
 
     path.unlink()
-    fresh = ObjectStore(path, reserve_rv=reserve)
+    fresh = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
     assert fresh.list("Workload") == []
     assert fresh.resource_version > last
     fresh.close()
@@ -228,7 +229,7 @@ def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path) -> Non
 
 def test_everything_comes_back_after_a_restart(tmp_path: Path) -> None:
     reserve = Reserver()
-    store = ObjectStore(tmp_path / "store.db", reserve_rv=reserve)
+    store = ObjectStore(tmp_path / "store.db", key=DISK_KEY, reserve_rv=reserve)
     with store.batch():
         for index in range(50):
             store.put(obj(f"w{index}", index=index))
@@ -236,7 +237,7 @@ def test_everything_comes_back_after_a_restart(tmp_path: Path) -> None:
     store.put(obj("w8", index="changed"))
     before = store.list("Workload")
     store.close()
-    again = ObjectStore(tmp_path / "store.db", reserve_rv=reserve)
+    again = ObjectStore(tmp_path / "store.db", key=DISK_KEY, reserve_rv=reserve)
     assert again.list("Workload") == before
     assert len(before) == 49
     again.close()
@@ -245,7 +246,7 @@ def test_everything_comes_back_after_a_restart(tmp_path: Path) -> None:
 def test_a_full_disk_stops_nobody_and_is_caught_up_with(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     reserve = Reserver()
     path = tmp_path / "store.db"
-    store = ObjectStore(path, reserve_rv=reserve)
+    store = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
     store.put(obj("a"))
     pages = store._database.execute("PRAGMA page_count").fetchone()[0]
     store._database.execute(f"PRAGMA max_page_count={pages}")
@@ -263,7 +264,7 @@ def test_a_full_disk_stops_nobody_and_is_caught_up_with(tmp_path: Path, caplog: 
     store.put(obj("room"))
     before = store.list("Workload")
     store.close()
-    again = ObjectStore(path, reserve_rv=reserve)
+    again = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
     assert again.list("Workload") == before
     again.close()
 
@@ -274,7 +275,7 @@ def test_a_full_disk_stops_nobody_and_is_caught_up_with(tmp_path: Path, caplog: 
 def test_a_damaged_file_is_rebuilt(tmp_path: Path, damage: bytes, caplog: pytest.LogCaptureFixture) -> None:
     path = tmp_path / "store.db"
     path.write_bytes(damage)
-    store = ObjectStore(path, reserve_rv=Reserver())
+    store = ObjectStore(path, key=DISK_KEY, reserve_rv=Reserver())
     store.put(obj("a"))
     assert "rebuilt" in caplog.text
     store.close()
@@ -286,18 +287,18 @@ def test_a_file_of_another_version_is_rebuilt(tmp_path: Path) -> None:
         database.execute("PRAGMA user_version=99")
         database.execute("CREATE TABLE api_objects (other TEXT)")
     database.close()
-    store = ObjectStore(path, reserve_rv=Reserver())
+    store = ObjectStore(path, key=DISK_KEY, reserve_rv=Reserver())
     store.put(obj("a"))
     store.close()
 
 
 def test_its_files_are_the_owner_s_alone(tmp_path: Path) -> None:
     """Also those that an earlier version made for everybody to read."""
-    old = ObjectStore(tmp_path / "store.db", reserve_rv=Reserver())
+    old = ObjectStore(tmp_path / "store.db", key=DISK_KEY, reserve_rv=Reserver())
     old.put(obj("a"))
     for file in tmp_path.iterdir():
         file.chmod(0o644)
-    new = ObjectStore(tmp_path / "store.db", reserve_rv=Reserver())
+    new = ObjectStore(tmp_path / "store.db", key=DISK_KEY, reserve_rv=Reserver())
     modes = {file.name: oct(file.stat().st_mode & 0o777) for file in tmp_path.iterdir()}
     assert modes == dict.fromkeys(("store.db", "store.db-wal", "store.db-shm"), "0o600")
     for store in (old, new):
@@ -306,7 +307,7 @@ def test_its_files_are_the_owner_s_alone(tmp_path: Path) -> None:
 
 @pytest.mark.looptime
 async def test_unhurried_writes_share_a_later_transaction_and_no_other_write_waits(tmp_path: Path) -> None:
-    store = ObjectStore(tmp_path / "store.db", reserve_rv=Reserver())
+    store = ObjectStore(tmp_path / "store.db", key=DISK_KEY, reserve_rv=Reserver())
 
     def unhurried(name: str) -> None:
         with store.batch(hurried=False):

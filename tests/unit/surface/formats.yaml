@@ -20,6 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
+  # Its templates and tasks, and the objects in store.db, are sealed (DiskKey in veil/identity.py). Older rows are sealed in place
   - { name: journal.db, version: 14, since: "0.9.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }

@@ -16,6 +16,7 @@ from uuid import UUID
 from msgspec import inspect
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
+from tests.doubles.disk_key import DISK_KEY
 from tests.doubles.lending import SampleUsage
 from tests.unit.node.placed import FakePlaced, binding, guests_in
 from tests.unit.node.world import HELLO, OPERATOR, World
@@ -149,7 +150,7 @@ def _numbered() -> Obj:
 
 
 def _exposure(directory: Path) -> Obj:
-    with closing(Journal(directory / "journal.db")) as journal:
+    with closing(Journal(directory / "journal.db", DISK_KEY)) as journal:
         exposure = Exposure(journal.counters, SystemClock(), 10, lambda _: {OPERATOR})
         exposure.answered(HELLO, with_reserve=True)
         return exposure.facts()

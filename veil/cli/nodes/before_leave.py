@@ -24,12 +24,13 @@ def is_running(directory: Path) -> bool:
 
 def refuse_with_remains(directory: Path) -> None:
     """Raises Conflict while the journal of a node that is not running has replicas: containers go on without the node."""
+    from veil.identity import Identity
     from veil.store.journal import Journal
 
     path = directory / "journal.db"
     if not path.exists():
         return
-    journal = Journal(path)
+    journal = Journal(path, Identity.load(directory / "peer.key").disk_key)
     try:
         held = [binding for binding in journal.bindings.all() if binding.bound]
     finally:

@@ -22,6 +22,7 @@ from veil.agent.probing.before_stop import BeforeStop
 from veil.agent.probing.probe_calls import ProbeCalls
 from veil.config import NodeSettings
 from veil.errors import StorageUnavailable, VeilError
+from veil.identity import Identity
 from veil.manifest.sidecars import lasting
 from veil.node.instances.replicas import BoundTemplates
 from veil.node.instances.slot_rules import binding_of
@@ -46,7 +47,8 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
     try:
         with ExitStack() as stack:
             try:
-                journal = stack.enter_context(closing(Journal(settings.directory / "journal.db")))
+                key = Identity.load(settings.directory / "peer.key").disk_key
+                journal = stack.enter_context(closing(Journal(settings.directory / "journal.db", key)))
                 tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())
                 bindings = [*journal.bindings.all(), *(binding_of(one.order, one.namespace) for one in tasks)]
                 shutdown = Shutdown(runtime, settings.name, journal.restarts, hooks_in(bindings))

@@ -55,7 +55,9 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     is_local = is_dev_chain(chain.cluster, chain.registry) or any(map(is_dev_machine, announced))
     access_log = AccessLog(directory / "access.log", base.clock)
     projection = Projection(directory / "store.db", chain.cluster)
-    store = ObjectStore(directory / "store.db", reserve_rv=partial(base.journal.counters.reserve, "resource-version"))
+    store = ObjectStore(
+        directory / "store.db", reserve_rv=partial(base.journal.counters.reserve, "resource-version"), key=base.identity.disk_key
+    )
     mesh = LibP2PMesh(
         base.identity,
         chain.cluster,

@@ -57,7 +57,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
     lending = Lending(directory)
     if account is not None and lending.share is not None:
         raise ConfigInvalid("a Kubernetes cluster cannot lend a fixed share", hint=f"delete {directory / TERMS_FILE}")
-    journal = Journal(directory / "journal.db")
+    journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
     chain = RegistryChain(
         settings.rpc_urls,
@@ -80,7 +80,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         journal=journal,
         lending=lending,
         classes=classes,
-        runtime=make_runtime(settings, classes) if account is None else KubernetesNamespace(account),
+        runtime=make_runtime(settings, classes, key=identity.disk_key) if account is None else KubernetesNamespace(account),
         chain=chain,
         endpoint=Endpoint(settings),
         faults=Faults(),

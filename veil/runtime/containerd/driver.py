@@ -25,6 +25,7 @@ import psutil
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, wait_random
 
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
+from veil.identity import DiskKey
 from veil.loops import kept_up
 from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd import events as event_stream
@@ -40,6 +41,7 @@ from veil.runtime.containerd.isolation.limits import files_limit, limit_cpu
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
 from veil.runtime.containerd.isolation.views import Views, needs_covers
+from veil.runtime.containerd.launches import Launches
 from veil.runtime.containerd.memory_kills import has_memory_kills
 from veil.runtime.containerd.records import (
     CHAIN,
@@ -101,6 +103,8 @@ class Confinement:
     """True if each reads its own share as the machine's memory, load and processors."""
     classes: Sequence[RuntimeClass] = ()
     """What can run a container besides runc."""
+    key: DiskKey | None = None
+    """This key seals their variables and arguments in containerd's records."""
 
 
 RUNC_DEFAULTS = Confinement()
@@ -135,6 +139,7 @@ class ContainerdRuntime:
         self._renewing: asyncio.Task[None] | None = None
         self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
         self._mounts = socket.parent / "veil-mounts" / namespace
+        self._launches = Launches(socket.parent / "veil-launches" / namespace, confinement.key)
         self._user_namespaces = confinement.user_namespaces
         self._own_profile = confinement.own_profile
         self._registries = registries or Registries()
@@ -195,6 +200,7 @@ class ContainerdRuntime:
             await asyncio.gather(self._renewing, return_exceptions=True)
         if self._views is not None:
             await asyncio.to_thread(self._views.close)
+        await asyncio.to_thread(self._launches.close)
         await self._connection.close()
 
     async def version(self) -> str:
@@ -271,6 +277,7 @@ class ContainerdRuntime:
             await asyncio.to_thread(clear, self._mounts / id)
             if self._views is not None:
                 await asyncio.to_thread(self._views.forget, id)
+            self._launches.forget(id)
             await self._snapshots.remove(id)
             with contextlib.suppress(NotFound):
                 await self._call("containers", "Delete", id=id)
@@ -280,13 +287,13 @@ class ContainerdRuntime:
     ) -> ExecResult:
         record = await self._get_record(id)
         await self._running(id)
-        process = json.loads(record.spec.value)["process"]
+        process = self._launches.process_of(id, json.loads(record.spec.value))
         return await execute(self._tasks, id, process, command, timeout_s=timeout_s, max_output_bytes=max_output_bytes)
 
     async def open_exec(self, id: str, command: Sequence[str], *, tty: bool = False) -> ExecSession:
         record = await self._get_record(id)
         await self._running(id)
-        return await open_session(self._tasks, id, json.loads(record.spec.value)["process"], command, tty=tty)
+        return await open_session(self._tasks, id, self._launches.process_of(id, json.loads(record.spec.value)), command, tty=tty)
 
     async def open_socket(self, id: str) -> socket.socket:
         await self._get_record(id)
@@ -392,7 +399,7 @@ class ContainerdRuntime:
             snapshotter=self._snapshotter,
             snapshot_key=spec.id,
             runtime=runtime_of(runs, self._runc_root),
-            spec=spec_any(runtime),
+            spec=spec_any(self._launches.sealed(runtime)),
         )
         await self._fill_volumes(spec, image)
         await self._call("containers", "Create", container=record)
@@ -522,11 +529,14 @@ class ContainerdRuntime:
 
     async def _create_task_cleanly(self, record: Any, mounts: Any, logs: tuple[Path, Path]) -> None:
         spec = json.loads(record.spec.value)
+        launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name)
         root = await asyncio.to_thread(self._lay, record, spec, mounts, logs)
         try:
             async for attempt in _while_cleaning_up():
                 with attempt, self._groups.starting(spec["linux"]["cgroupsPath"]):
-                    pid = await self._tasks.create(record.id, root, *logs, with_owner(record.runtime, root_outside(spec)))
+                    pid = await self._tasks.create(
+                        record.id, root, *logs, with_owner(record.runtime, root_outside(spec)), launcher=launcher
+                    )
         finally:
             await asyncio.to_thread(clear, self._mounts / record.id)
         if needs_covers(spec):

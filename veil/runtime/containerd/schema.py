@@ -118,7 +118,7 @@ def _pool() -> Any:
         raise ImportError("the package containerd (1.5.3) is not installed")
     root = Path(spec.submodule_search_locations[0])
     for name in _FILES:
-        pool.AddSerializedFile(_serialized(root / f"{name}_pb2.py"))
+        pool.AddSerializedFile(_with_runtime_path(_serialized(root / f"{name}_pb2.py")))
     for package, messages in _BY_HAND.items():
         pool.AddSerializedFile(_declare(package, messages))
     return pool
@@ -131,6 +131,16 @@ def _serialized(path: Path) -> bytes:
             if isinstance(value, bytes):
                 return value
     raise ImportError(f"{path} holds no descriptor")
+
+
+def _with_runtime_path(serialized: bytes) -> bytes:
+    """Adds the one field of containerd 1.6 that the driver needs (``api/services/tasks/v1/tasks.proto``)."""
+    file, field_type = descriptor_pb2.FileDescriptorProto.FromString(serialized), descriptor_pb2.FieldDescriptorProto
+    for declared in file.message_type:
+        if declared.name == "CreateTaskRequest":
+            declared.field.add(name="runtime_path", number=10, label=field_type.LABEL_OPTIONAL, type=field_type.TYPE_STRING)
+            return bytes(file.SerializeToString())
+    return serialized
 
 
 def _declare(package: str, messages: dict[str, dict[str, tuple[int, str]]]) -> bytes:

@@ -55,10 +55,10 @@ class Tasks:
     async def list(self) -> dict[str, Task]:
         return {process.id: _task(process) for process in (await self._call("List")).tasks}
 
-    async def create(self, id: str, mounts: Any, stdout: Path, stderr: Path, options: Any) -> int:
+    async def create(self, id: str, mounts: Any, stdout: Path, stderr: Path, options: Any, *, launcher: str = "") -> int:
         """Make the container's process, not yet started, and give its pid; plain paths of existing files are appended to.
 
-        ``options`` are its shim's; None for what its record says.
+        ``options`` are its shim's; None for what its record says. containerd starts a ``launcher`` in the shim's place.
         """
         made = await self._call(
             "Create",
@@ -68,6 +68,7 @@ class Tasks:
             stdout=str(stdout),
             stderr=str(stderr),
             options=options,
+            runtime_path=launcher,
         )
         return int(made.pid)
 

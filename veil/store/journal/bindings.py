@@ -3,9 +3,10 @@
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 from typing import Literal
 
+from veil.identity import DiskKey
 from veil.store.database import sync, transaction, unsynced, wipe
 from veil.types import Generation, ObjectId, ReplicaKey
 
@@ -44,8 +45,9 @@ class Binding:
 
 
 class Bindings:
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, key: DiskKey) -> None:
         self._database = database
+        self._key = key
         self._blocks = 0
         self._needs_sync = False
 
@@ -63,18 +65,22 @@ class Bindings:
 
     def put(self, binding: Binding) -> None:
         """Insert or replace."""
+        row = astuple(replace(binding, template=self._key.seal(binding.template)))
         with unsynced(self._database) if self._blocks else nullcontext(), transaction(self._database) as database:
-            database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(binding))
+            database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
         self._needs_sync = self._blocks > 0
 
     def get(self, object_id: ObjectId, generation: int, replica: int) -> Binding | None:
         query = "SELECT * FROM bindings WHERE object_id=? AND generation=? AND replica=?"
         row = self._database.execute(query, (object_id, generation, replica)).fetchone()
-        return _from(row) if row else None
+        return _from(row, self._key) if row else None
 
     def all(self) -> list[Binding]:
         """By object, generation and replica."""
-        return [_from(row) for row in self._database.execute("SELECT * FROM bindings ORDER BY object_id, generation, replica")]
+        return [
+            _from(row, self._key)
+            for row in self._database.execute("SELECT * FROM bindings ORDER BY object_id, generation, replica")
+        ]
 
     def remove(self, object_id: ObjectId, generation: int, replica: int) -> None:
         """Not there = done. Its template and its figures leave the disk with it."""
@@ -85,7 +91,9 @@ class Bindings:
         wipe(self._database)
 
 
-def _from(row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, bytes, bytes, int, str, str, bytes]) -> Binding:
+def _from(
+    row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, bytes, bytes, int, str, str, bytes], key: DiskKey
+) -> Binding:
     object_id, generation, replica, state, bound, leaf, resources, template, expires_s, workload, namespace, endorsements = row
     return Binding(
         object_id=object_id,
@@ -95,7 +103,7 @@ def _from(row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, byte
         bound=bound,
         leaf=leaf,
         resources=resources,
-        template=template,
+        template=key.open(template),
         expires_s=expires_s,
         workload=workload,
         namespace=namespace,

@@ -11,6 +11,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from veil.errors import StorageUnavailable
+from veil.identity import DiskKey
 from veil.store.database import open_durable, transaction
 from veil.store.journal.asked import QuestionCounts
 from veil.store.journal.bindings import Bindings
@@ -25,27 +26,30 @@ from veil.store.journal.single_runs import SingleRunProofs
 from veil.store.journal.tasks import HostedTasks, TaskObjects
 from veil.store.journal.usage import UsageMeters
 from veil.store.journal.usage_peaks import UsagePeaks
+from veil.store.sealed_columns import seal_columns
 
 
 class Journal:
     """One node's journal. Used from one thread. Its calls raise StorageUnavailable when the disk takes no writes.
 
+    ``key`` seals templates and tasks, which hold the values of Secrets.
     Raises StorageUnavailable, or ConfigInvalid when the file is damaged or newer than this program.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, key: DiskKey) -> None:
         self._database: sqlite3.Connection = open_durable(path, MIGRATIONS)
+        seal_columns(self._database, key, {"bindings": "template", "task_objects": "object", "hosted_tasks": "record"})
         self.counters = Counters(self._database)
         self.rounds = Rounds(self._database)
         self.asked = QuestionCounts(self._database)
         self.signed = SignedLeaves(self._database)
         self.single_runs = SingleRunProofs(self._database)
-        self.bindings = Bindings(self._database)
+        self.bindings = Bindings(self._database, key)
         self.restarts = RestartCounts(self._database)
         self.shares = StoredShares(self._database)
         self.pending = PendingTransactions(self._database)
-        self.task_objects = TaskObjects(self._database)
-        self.hosted_tasks = HostedTasks(self._database)
+        self.task_objects = TaskObjects(self._database, key)
+        self.hosted_tasks = HostedTasks(self._database, key)
         self.usage = UsageMeters(self._database)
         self.usage_peaks = UsagePeaks(self._database)
         self.id = self._identify()

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
+from veil.identity import DiskKey
 from veil.store.database import transaction, wipe
 from veil.types import Obj, metadata_of
 
@@ -12,20 +13,21 @@ from veil.types import Obj, metadata_of
 class TaskObjects:
     """Keeps the Workloads and Instances of tasks."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, key: DiskKey) -> None:
         self._database = database
+        self._key = key
 
     def write(self, put: Iterable[Obj], removed: Iterable[Obj] = ()) -> None:
         """Removes, then inserts or replaces, in one transaction."""
         with transaction(self._database) as database:
             database.executemany("DELETE FROM task_objects WHERE namespace=? AND task=? AND replica=?", map(_key, removed))
-            rows = ((*_key(one), msgspec.json.encode(one)) for one in put)
+            rows = ((*_key(one), self._key.seal(msgspec.json.encode(one))) for one in put)
             database.executemany("INSERT OR REPLACE INTO task_objects VALUES (?, ?, ?, ?)", rows)
 
     def of(self, namespace: str, task: str) -> list[Obj]:
         """Returns a task's Workload, and then its Instances."""
         query = "SELECT object FROM task_objects WHERE namespace=? AND task=? ORDER BY replica"
-        return [msgspec.json.decode(data) for (data,) in self._database.execute(query, (namespace, task))]
+        return [msgspec.json.decode(self._key.open(data)) for (data,) in self._database.execute(query, (namespace, task))]
 
     def names(self) -> list[tuple[str, str]]:
         """Returns namespace and name of each task, in the order of their last changes."""
@@ -40,20 +42,22 @@ def _key(obj: Obj) -> tuple[str, str, int]:
 class HostedTasks:
     """Keeps the encoded records of the runs that this node has accepted."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, key: DiskKey) -> None:
         self._database = database
+        self._key = key
         self._has_written = False
 
     def write(self, put: Mapping[str, bytes], removed: Iterable[str] = ()) -> None:
         """Removes, then inserts or replaces, in one transaction."""
         with transaction(self._database) as database:
             database.executemany("DELETE FROM hosted_tasks WHERE instance=?", ((one,) for one in removed))
-            database.executemany("INSERT OR REPLACE INTO hosted_tasks VALUES (?, ?)", put.items())
+            rows = ((instance, self._key.seal(record)) for instance, record in put.items())
+            database.executemany("INSERT OR REPLACE INTO hosted_tasks VALUES (?, ?)", rows)
         self._has_written = True
 
     def all(self) -> list[bytes]:
         """Returns the records in the order of their last changes."""
-        return [record for (record,) in self._database.execute("SELECT record FROM hosted_tasks ORDER BY rowid")]
+        return [self._key.open(record) for (record,) in self._database.execute("SELECT record FROM hosted_tasks ORDER BY rowid")]
 
     def wipe(self) -> None:
         """Has the templates that were replaced or removed leave the disk."""

@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.disk_key import DISK_KEY
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -33,7 +34,9 @@ class Lender:
             snapshotter=self.private.snapshotter,
             runc_root=self.private.runc_root,
             cgroup_parent=self.private.cgroup_parent,
-            confinement=Confinement(**{"user_namespaces": True, "own_machines": True, "groups": True} | confinement),
+            confinement=Confinement(
+                key=DISK_KEY, **{"user_namespaces": True, "own_machines": True, "groups": True} | confinement
+            ),
         )
         await self.runtime.start_driver()
         assert await self.runtime.limit(WHOLE, share) == []

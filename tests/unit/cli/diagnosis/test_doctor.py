@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 from tests.doubles.api import FakeNode
+from tests.doubles.disk_key import DISK_KEY
 from veil.chain.endpoints.rpc import RpcAnswer, _Response
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.diagnosis import local_checks
@@ -275,7 +276,7 @@ def directory(tmp_path: Path) -> Path:
     home.mkdir()
     Identity.generate().save(home / "peer.key")
     LocalSigner.generate().save(home / "operator.key")
-    Journal(home / "journal.db").close()
+    Journal(home / "journal.db", DISK_KEY).close()
     values = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
     write_settings(home, values | {"VEIL_CONTAINERD_SOCKET": str(home / "containerd.sock")})
     return home

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.api import FakeNode, a_node
+from tests.doubles.disk_key import DISK_KEY, write_peer_key
 from veil.cli.nodes import before_leave
 from veil.errors import Conflict, DeadlineExceeded
 from veil.store.journal import Binding, Journal
@@ -20,7 +21,8 @@ def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def with_replica(directory: Path, bound: bytes) -> None:
-    journal = Journal(directory / "journal.db")
+    write_peer_key(directory)
+    journal = Journal(directory / "journal.db", DISK_KEY)
     of = {"object_id": ObjectId(bytes(32)), "generation": Generation(1), "workload": "web", "namespace": "team"}
     journal.bindings.put(Binding(replica=0, state="bound" if bound else "reserved", bound=bound, expires_s=0, **of))
     journal.close()

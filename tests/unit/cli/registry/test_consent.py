@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import MATERIAL, published
 from tests.unit.node.world import World
@@ -99,7 +100,7 @@ def test_a_new_node_accepts_what_it_has_not_fetched_and_a_consent_takes_that_not
 def test_key_show_has_the_promises(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
     site.publish(1, joint=True)
     BlobStore(site.directory / "blobs").put(MATERIAL.encoding)
-    journal = Journal(site.directory / "journal.db")
+    journal = Journal(site.directory / "journal.db", DISK_KEY)
     journal.shares.put(Epoch(1), Secret(b"share"))
     assert site.key("show", "1") == 0
     journal.close()

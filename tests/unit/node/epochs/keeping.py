@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.epochs.published import published
 from tests.unit.node.world import World
 from veil.fhe.evaluation.evaluator import ReadAgain
@@ -50,7 +51,7 @@ class Keeping:
         self.world = world
         self.directory = directory
         self.heard: list[EpochParts | None] = []
-        self.journal = Journal(directory / "journal.db")
+        self.journal = Journal(directory / "journal.db", DISK_KEY)
         self.caught_up = True
         self.registry_answers = True
         self.keeper = self.made()
@@ -92,7 +93,7 @@ class Keeping:
         self.restart()
 
     def restart(self) -> None:
-        self.journal = Journal(self.directory / "journal.db")
+        self.journal = Journal(self.directory / "journal.db", DISK_KEY)
         self.keeper = self.made()
 
     async def publish(self, *committee: PeerId, change: dict[str, object] | None = None, number: int = 1) -> KeyEpoch:

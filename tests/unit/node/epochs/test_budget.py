@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from tests.doubles.clocks import HandClock
+from tests.doubles.disk_key import DISK_KEY
 from veil import metrics
 from veil.node.epochs.budget import DecryptionBudget
 from veil.store.journal import Journal, SpentRound
@@ -19,7 +20,7 @@ ALICE, BOB = PeerId(b"a" * 32), PeerId(b"b" * 32)
 
 @pytest.fixture
 def journal(tmp_path: Path) -> Iterator[Journal]:
-    journal = Journal(tmp_path / "journal.db")
+    journal = Journal(tmp_path / "journal.db", DISK_KEY)
     yield journal
     journal.close()
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import World
 from veil.mesh.blobs import BlobStore
 from veil.node.epochs.retired import KEPT_S, RetiredEpochs
@@ -28,7 +29,7 @@ class Disk:
         self.world = world
         self.blobs = BlobStore(directory)
         self.encoding = self.blobs.put(b"encoding")
-        self.journal = Journal(directory / "journal.db")
+        self.journal = Journal(directory / "journal.db", DISK_KEY)
         self.retired = RetiredEpochs(self.blobs, self.journal.shares, world.projection, LoopClock())
         self.rows: dict[int, EpochRow] = {}
 

@@ -7,6 +7,7 @@ from unittest.mock import Mock, patch
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import HELLO
 from veil.api.access.read_only_accounts import Guest, as_seen
@@ -19,7 +20,7 @@ from veil.store.journal.counters import Counters
 
 @pytest.fixture
 def counters(tmp_path: Path) -> Iterator[Counters]:
-    with closing(Journal(tmp_path / "journal.db")) as journal:
+    with closing(Journal(tmp_path / "journal.db", DISK_KEY)) as journal:
         yield journal.counters
 
 

@@ -10,6 +10,7 @@ from typing import Any
 from tests import waiting
 from tests.doubles.api import FakeWriter
 from tests.doubles.clocks import LoopClock
+from tests.doubles.disk_key import DISK_KEY
 from tests.doubles.holders import ShownHolders, any_bound
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from tests.unit.agent.host import SeededRandom
@@ -52,7 +53,7 @@ def pod_spec(command: str = "true", cpu: str = "100m", **more: Any) -> Obj:
 
 def journal_in(directory: Path) -> Journal:
     directory.mkdir(exist_ok=True)
-    journal = Journal(directory / "journal.db")
+    journal = Journal(directory / "journal.db", DISK_KEY)
     journal._database.execute("PRAGMA synchronous=OFF")
     return journal
 

@@ -7,6 +7,7 @@ import msgspec
 import pytest
 from msgspec import structs
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.placement.simulator.doubles import CLUSTER, FIRST_BLOCK, MemoryJournal, evaluate_now, node_row
 from tests.unit.placement.simulator.table import Asked, Table, body_of
 from veil import metrics
@@ -289,7 +290,7 @@ def test_a_ciphertext_of_an_earlier_round_is_refused(table):
 
 
 def test_a_round_is_spent_once_even_over_a_restart(table, tmp_path):
-    journal = Journal(tmp_path / "journal.db")
+    journal = Journal(tmp_path / "journal.db", DISK_KEY)
     first, _ = answer(table, asked=Asked(table, journal=journal))
     assert isinstance(first, Release)
     table.telemetry.clear()
@@ -338,7 +339,7 @@ def after_two_rounds(table, asked):
 @pytest.mark.parametrize("journalled", [True, False])
 def test_no_candidate_is_in_more_decisions_than_the_policy_allows(table, tmp_path, journalled):
     """Also over a restart; before it is evaluated, and by name. The broken twin's journal does not survive."""
-    journal = Journal(tmp_path / "journal.db") if journalled else MemoryJournal()
+    journal = Journal(tmp_path / "journal.db", DISK_KEY) if journalled else MemoryJournal()
     after_two_rounds(table, Asked(table, journal=journal))
     table.view.decisions_max = 2
     asked = Asked(table, journal=journal if journalled else MemoryJournal())
@@ -357,7 +358,7 @@ def test_no_candidate_is_in_more_decisions_than_the_policy_allows(table, tmp_pat
 @pytest.mark.parametrize("journalled", [True, False])
 def test_a_namespace_decides_no_more_often_than_the_registry_allows(table, tmp_path, journalled):
     """Over a restart, before it is evaluated. The broken twin's journal does not survive."""
-    journal = Journal(tmp_path / "journal.db") if journalled else MemoryJournal()
+    journal = Journal(tmp_path / "journal.db", DISK_KEY) if journalled else MemoryJournal()
     table.view.namespace_limit = 2
     after_two_rounds(table, Asked(table, journal=journal))
     asked = Asked(table, journal=journal if journalled else MemoryJournal())

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.unit.placement.simulator.doubles import node_row
 from tests.unit.placement.simulator.table import Asked, Table
 from veil.placement import reasons
@@ -135,7 +136,7 @@ def in_round(table, name, **changes):
 
 def test_members_count_the_replicas_that_strangers_are_asked_about(table, tmp_path):
     """One an hour begins as 24; each template counts as one more. What is asked again has its own allowance."""
-    journal = Journal(tmp_path / "journal.db")
+    journal = Journal(tmp_path / "journal.db", DISK_KEY)
     table.view.hourly = 1
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"0" * 16))[1], Release)
     others = [ReplicaKey(table.workload.id, Generation(7), index) for index in range(21)]

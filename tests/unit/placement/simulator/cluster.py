@@ -10,6 +10,7 @@ import msgspec
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.doubles.clocks import LoopClock
+from tests.doubles.disk_key import DISK_KEY
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.placement.simulator.doubles import GIB, Reports, SimpleCapacity, Workload, identity_of, key_epoch_of, parts_of
 from tests.waiting import until
@@ -100,7 +101,7 @@ class Member:
 
     async def start(self):
         cluster = self.cluster
-        self.journal = Journal(self.journal_path)
+        self.journal = Journal(self.journal_path, DISK_KEY)
         self.projection = Projection(None, self.chain.cluster)
         self.following = asyncio.create_task(follow(self.chain, self.projection))
         head = len(cluster.ledger.blocks) - 1

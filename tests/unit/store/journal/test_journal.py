@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from tests.seeds import SEED
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.store.database import open_durable
@@ -46,7 +47,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_bindings_that_are_put_together_share_one_sync(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    journal, synced = Journal(path), []
+    journal, synced = Journal(path, DISK_KEY), []
     monkeypatch.setattr(os, "fdatasync", lambda descriptor: synced.append(os.readlink(f"/proc/self/fd/{descriptor}")))
     with journal.bindings.together():
         for replica in range(3):
@@ -56,38 +57,38 @@ def test_bindings_that_are_put_together_share_one_sync(path: Path, monkeypatch: 
     with journal.bindings.together():
         pass
     assert synced == [f"{path}-wal"]
-    assert len(Journal(path).bindings.all()) == 3
+    assert len(Journal(path, DISK_KEY).bindings.all()) == 3
 
 
 def test_a_sync_that_fails_is_reported(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(_descriptor: int) -> None:
         raise OSError("Input/output error")
 
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     monkeypatch.setattr(os, "fdatasync", fail)
     with pytest.raises(StorageUnavailable), journal.bindings.together():
         journal.bindings.put(BINDING)
 
 
 def test_counters(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert [journal.counters.next("a"), journal.counters.next("a"), journal.counters.next("b")] == [1, 2, 1]
     assert journal.counters.reserve("a", 10) == 3
     journal.counters.raise_to("a", 5)
     assert journal.counters.next("a") == 13
     journal.counters.raise_to("a", 20)
     journal.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.counters.next("a") == 21
     assert journal.counters.value("none") == 0
     journal.close()
 
 
 def test_a_spent_round_stays_spent(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.spend(SpentRound(**REQUEST))
     journal.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.spend(SpentRound(**REQUEST)), "the identical request may be repeated"
     assert journal.rounds.spend(SpentRound(**REQUEST | {"at_s": 999})), "at another time too"
     assert journal.rounds.count(Epoch(1)) == 1
@@ -110,7 +111,7 @@ def test_a_spent_round_stays_spent(path: Path) -> None:
     ],
 )
 def test_a_round_serves_one_purpose(path: Path, other: dict[str, Any]) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.spend(SpentRound(**REQUEST))
     assert not journal.rounds.spend(SpentRound(**REQUEST | other))
     assert journal.rounds.spend(SpentRound(**REQUEST)), "the refusal changed nothing"
@@ -120,7 +121,7 @@ def test_a_round_serves_one_purpose(path: Path, other: dict[str, Any]) -> None:
 
 
 def test_a_quorum_is_enlarged_once_by_one_member(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.spend(SpentRound(**REQUEST))
     assert journal.rounds.spend(SpentRound(**REQUEST | {"quorum": (1, 2, 3)}))
     assert journal.rounds.spend(SpentRound(**REQUEST | {"quorum": (1, 2, 3)})), "a lost answer may be asked for anew"
@@ -132,7 +133,7 @@ def test_a_quorum_is_enlarged_once_by_one_member(path: Path) -> None:
 
 
 def test_rounds_are_counted_by_epoch_and_owner(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     for number in range(5):
         owner = "0xA" if number < 3 else "0xB"
         journal.rounds.spend(SpentRound(**REQUEST | {"round": RoundId(bytes([number]) * 16), "owner": owner}))
@@ -142,7 +143,7 @@ def test_rounds_are_counted_by_epoch_and_owner(path: Path) -> None:
 
 def test_decisions_are_counted_by_candidate_and_epoch_once_a_round(path: Path) -> None:
     first, second = REQUEST["telemetry"]
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert not journal.rounds.is_spent(REQUEST["round"])
     journal.rounds.spend(SpentRound(**REQUEST))
     journal.rounds.spend(SpentRound(**REQUEST))
@@ -151,7 +152,7 @@ def test_decisions_are_counted_by_candidate_and_epoch_once_a_round(path: Path) -
     journal.rounds.spend(SpentRound(**REQUEST | {"round": RoundId(b"s" * 16), "telemetry": {second: Digest(b"1" * 32)}}))
     journal.rounds.spend(SpentRound(**REQUEST | {"round": RoundId(b"t" * 16), "epoch": Epoch(2)}))
     journal.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.is_spent(REQUEST["round"])
     assert [journal.rounds.decisions(Epoch(1), peer) for peer in (first, second, PeerId(b"c" * 32))] == [1, 2, 0]
     assert journal.rounds.decisions(Epoch(2), second) == 1
@@ -162,10 +163,10 @@ def test_decisions_are_counted_by_candidate_and_epoch_once_a_round(path: Path) -
 
 def test_it_is_known_which_pad_was_in_which_round(path: Path) -> None:
     """Also after a restart: two differences under one pad tell the difference of two tables."""
-    journal, candidate, pad = Journal(path), PeerId(b"a" * 32), Digest(b"p" * 32)
+    journal, candidate, pad = Journal(path, DISK_KEY), PeerId(b"a" * 32), Digest(b"p" * 32)
     assert journal.rounds.spend(SpentRound(**REQUEST, pads={candidate: pad}))
     journal.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.used_by(pad) == (candidate, REQUEST["round"])
     assert journal.rounds.used_by(Digest(b"1" * 32)) == (candidate, REQUEST["round"]), "its telemetry as well"
     assert journal.rounds.decisions(Epoch(1), candidate) == 1
@@ -173,12 +174,12 @@ def test_it_is_known_which_pad_was_in_which_round(path: Path) -> None:
 
 
 def test_bindings(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     journal.bindings.put(BINDING)
     journal.bindings.put(replace(BINDING, replica=1))
     journal.bindings.put(bound := replace(BINDING, state="bound", bound=b"B", leaf=b"L", resources=b"R", template=b"T"))
     journal.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.bindings.get(OBJECT, 1, 0) == bound
     assert journal.bindings.all() == [bound, replace(BINDING, replica=1)]
     journal.bindings.remove(OBJECT, 1, 0)
@@ -189,7 +190,7 @@ def test_bindings(path: Path) -> None:
 
 
 def test_restarts(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.restarts.get("i", "c") == RestartRow()
     journal.restarts.put("i", "c", RestartRow(3, 10.5, 40.0))
     journal.restarts.put("i", "d", RestartRow(1, 1.0, 10.0))
@@ -202,7 +203,7 @@ def test_restarts(path: Path) -> None:
 
 
 def test_shares(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     journal.shares.put(Epoch(2), Secret(b"two"))
     journal.shares.put(Epoch(1), Secret(b"one"))
     assert journal.shares.get(Epoch(1)) == Secret(b"one")
@@ -213,7 +214,7 @@ def test_shares(path: Path) -> None:
 
 
 def test_pending(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     journal.pending.put(PendingTransaction("0x1", "append to shard 3", b"raw"))
     assert journal.pending.all() == [PendingTransaction("0x1", "append to shard 3", b"raw")]
     journal.pending.remove("0x1")
@@ -224,7 +225,7 @@ def test_pending(path: Path) -> None:
 def test_only_its_owner_reads_it(path: Path) -> None:
     old = os.umask(0)
     try:
-        journal = Journal(path)
+        journal = Journal(path, DISK_KEY)
         journal.counters.next("a")
         for file in path.parent.iterdir():
             assert stat.S_IMODE(file.stat().st_mode) == 0o600, file
@@ -234,7 +235,7 @@ def test_only_its_owner_reads_it(path: Path) -> None:
 
 
 def test_every_commit_is_on_disk(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal._database.execute("PRAGMA synchronous").fetchone()[0] == 2
     assert journal._database.execute("PRAGMA journal_mode").fetchone()[0] == "wal"
     journal.close()
@@ -245,13 +246,13 @@ def test_a_place_without_a_write_ahead_log_is_refused(path: Path, monkeypatch: p
     real = sqlite3.connect
     monkeypatch.setattr(sqlite3, "connect", lambda path, **rest: real(f"{path.as_uri()}?vfs=unix-dotfile", uri=True, **rest))
     with pytest.raises(StorageUnavailable, match="journal_mode is delete"):
-        Journal(path)
+        Journal(path, DISK_KEY)
 
 
 def test_a_damaged_journal_stops_the_node(path: Path) -> None:
     path.write_bytes(b"this was a journal once" * 1000)
     with pytest.raises(ConfigInvalid) as error:
-        Journal(path)
+        Journal(path, DISK_KEY)
     assert str(path) in error.value.message
     assert "Never restore an older copy" in error.value.hint, "it would forget the questions that were counted"
     assert path.read_bytes().startswith(b"this was"), "it is left as it is"
@@ -262,16 +263,16 @@ def test_a_newer_journal_is_left_alone(path: Path) -> None:
     database.execute("PRAGMA user_version=99")
     database.close()
     with pytest.raises(ConfigInvalid, match="newer"):
-        Journal(path)
+        Journal(path, DISK_KEY)
 
 
 def test_a_place_that_cannot_be_written(tmp_path: Path) -> None:
     with pytest.raises(StorageUnavailable):
-        Journal(tmp_path / "missing" / "journal.db")
+        Journal(tmp_path / "missing" / "journal.db", DISK_KEY)
 
 
 def test_a_full_disk_refuses_and_keeps_what_was(path: Path) -> None:
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     journal.counters.next("a")
     pages = journal._database.execute("PRAGMA page_count").fetchone()[0]
     journal._database.execute(f"PRAGMA max_page_count={pages}")
@@ -286,10 +287,11 @@ def test_a_full_disk_refuses_and_keeps_what_was(path: Path) -> None:
 WRITER = """
 import sys
 from pathlib import Path
+from tests.doubles.disk_key import DISK_KEY
 from veil.store.journal import Journal, SpentRound
 from veil.store.journal.schema import MIGRATIONS
 from veil.types import Epoch, ObjectId, RoundId
-journal = Journal(Path(sys.argv[1]))
+journal = Journal(Path(sys.argv[1]), DISK_KEY)
 while True:
     number = journal.counters.next("n")
     spent = journal.rounds.spend(SpentRound(
@@ -314,7 +316,7 @@ def test_a_killed_writer_loses_nothing_it_acknowledged(path: Path, seed: int) ->
     assert len(numbers) >= lines_wanted
     assert numbers == sorted(set(numbers))
 
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.counters.next("n") > numbers[-1]
     assert len(numbers) <= journal.rounds.count(Epoch(1)) <= len(numbers) + 1
     for number in numbers:
@@ -341,7 +343,7 @@ def test_an_older_journal_is_migrated_and_its_rounds_stay_spent(path: Path) -> N
     old.execute("INSERT INTO rounds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
     old.commit()
     old.close()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert journal.rounds.count(Epoch(1)) == 1
     assert not journal.rounds.spend(SpentRound(**REQUEST))
     assert journal.rounds.decisions(Epoch(1), PeerId(b"a" * 32)) == 1, "whose rounds they were was not kept: everybody's"
@@ -352,7 +354,7 @@ def test_its_id_is_read_beside_the_node_that_uses_it(tmp_path: Path) -> None:
     path = tmp_path / "a journal?.db"
     assert id_of(path) is None
     assert not path.exists()
-    journal = Journal(path)
+    journal = Journal(path, DISK_KEY)
     assert id_of(path) == journal.id
     journal.close()
     assert id_of(path) == journal.id
@@ -369,13 +371,13 @@ def replicas(generation: int, count: int) -> list[ReplicaKey]:
 
 
 def test_a_payer_begins_with_the_allowance_of_a_day(path: Path) -> None:
-    journal, hour_s = Journal(path), 3600
+    journal, hour_s = Journal(path, DISK_KEY), 3600
     asked, now_s = journal.asked, 10**9
     asked.take(PAYER, replicas(1, 8 * 24), 8, now_s)
     assert not asked.allows(PAYER, replicas(2, 1), 8, now_s)
     assert asked.allows(PAYER, replicas(1, 1), 8, now_s), "it was asked for before"
     journal.close()
-    asked = Journal(path).asked
+    asked = Journal(path, DISK_KEY).asked
     assert not asked.allows(PAYER, replicas(2, 1), 8, now_s), "a restart forgets nothing"
     assert asked.allows(PAYER, replicas(2, 1), 8, now_s + hour_s)
     asked.take(PAYER, replicas(2, 8), 8, now_s + hour_s)
@@ -386,7 +388,7 @@ def test_a_payer_begins_with_the_allowance_of_a_day(path: Path) -> None:
 
 
 def test_what_a_payer_does_not_use_adds_up_for_a_week(path: Path) -> None:
-    asked, later_s = Journal(path).asked, 10**9 + 30 * 24 * 3600
+    asked, later_s = Journal(path, DISK_KEY).asked, 10**9 + 30 * 24 * 3600
     asked.take(PAYER, replicas(1, 1), 1, 10**9)
     asked.take(PAYER, replicas(2, 7 * 24 - 2), 1, later_s)
     assert asked.allows(PAYER, replicas(3, 1), 1, later_s)
@@ -395,7 +397,7 @@ def test_what_a_payer_does_not_use_adds_up_for_a_week(path: Path) -> None:
 
 
 def test_what_waits_and_is_asked_for_again_and_again_does_not_hold_up_what_is_new(path: Path) -> None:
-    asked, now_s = Journal(path).asked, 10**9
+    asked, now_s = Journal(path, DISK_KEY).asked, 10**9
     for _ in range(24 + 1):
         asked.take(PAYER, replicas(1, 5), 1, now_s)
     assert not asked.allows(PAYER, replicas(1, 5), 1, now_s)
@@ -403,17 +405,18 @@ def test_what_waits_and_is_asked_for_again_and_again_does_not_hold_up_what_is_ne
 
 
 def test_what_a_replica_was_leaves_the_disk_with_it(path: Path) -> None:
-    journal, secret = Journal(path), b"s3cr3t-okapi" * 400
+    journal, secret = Journal(path, DISK_KEY), b"s3cr3t-okapi" * 400
     journal.bindings.put(replace(BINDING, template=secret))
     journal.bindings.put(replace(BINDING, replica=1))
-    assert any(b"s3cr3t-okapi" in file.read_bytes() for file in path.parent.iterdir())
+    (sealed,) = journal._database.execute("SELECT substr(template, 100, 32) FROM bindings WHERE replica=0").fetchone()
+    assert any(sealed in file.read_bytes() for file in path.parent.iterdir())
     journal.bindings.remove(OBJECT, 1, 0)
-    assert not any(b"s3cr3t-okapi" in file.read_bytes() for file in path.parent.iterdir())
+    assert not any(sealed in file.read_bytes() for file in path.parent.iterdir())
     assert [one.replica for one in journal.bindings.all()] == [1]
 
 
 def test_eight_workloads_take_twice_as_much_as_one_of_eight_replicas(path: Path) -> None:
-    asked, now_s = Journal(path).asked, 10**9
+    asked, now_s = Journal(path, DISK_KEY).asked, 10**9
     asked.take(PAYER, replicas(1, 23), 1, now_s)
     assert not asked.allows(PAYER, replicas(2, 1), 1, now_s)
     other = [[ReplicaKey(ObjectId(b"p" * 32), Generation(number), 0)] for number in range(12)]
@@ -426,7 +429,7 @@ def test_eight_workloads_take_twice_as_much_as_one_of_eight_replicas(path: Path)
 def test_restarts_of_0_7_0_keep_their_counts_and_get_ends(tmp_path: Path) -> None:
     with closing(open_durable(tmp_path / "old.db", MIGRATIONS[:9])) as old:
         old.execute("INSERT INTO restarts VALUES ('i', 'c', 3, 10.5, 40)")
-    with closing(Journal(tmp_path / "old.db")) as journal:
+    with closing(Journal(tmp_path / "old.db", DISK_KEY)) as journal:
         assert journal.restarts.get("i", "c") == RestartRow(3, 10.5, 40.0)
         journal.restarts.put("i", "c", row := RestartRow(3, 10.5, 40.0, RunEnd("OOMKilled", 137, 10.5, 11.25)))
         assert journal.restarts.get("i", "c") == row

@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from tests.doubles.disk_key import DISK_KEY
 from veil.store.journal import Journal
 from veil.store.journal.asked import FIRST_HOURS, PAID_FOR_S
 from veil.types import ReplicaKey
@@ -18,7 +19,7 @@ def replicas(count, generation=1):
 
 @pytest.fixture
 def asked(tmp_path):
-    with closing(Journal(tmp_path / "journal")) as journal:
+    with closing(Journal(tmp_path / "journal", DISK_KEY)) as journal:
         yield journal.asked
 
 
