@@ -6,7 +6,6 @@ import pytest
 
 from veil.manifest.network.service_faults import fault_of
 from veil.manifest.network.services import Listed, PortCalled, WorkloadPorts, listed
-from veil.manifest.withheld import WITHHELD
 from veil.rollout.instance import new_instance
 from veil.types import TEMPLATE_GENERATION, Obj
 
@@ -40,8 +39,8 @@ def test_a_workload_with_ports_has_its_own_name() -> None:
 
 def test_a_workload_whose_key_a_new_home_node_still_lacks_hides_no_other_name() -> None:
     sealed = workload("sealed") | {"spec": {"replicas": 1}}
-    sealed["metadata"]["annotations"] = {WITHHELD: "template"}
-    assert listed([DB, sealed], []) == [OWN]
+    services = [service("sql", {"app": "db"}, {"port": 5432})]
+    assert listed([DB, sealed], services) == listed([DB], services)
 
 
 def bare(workloads: list[Obj], *services: Obj) -> list[Listed]:
