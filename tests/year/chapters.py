@@ -47,14 +47,10 @@ async def _lose(year: Year, site: Site, *, keeps_power: bool = False) -> float:
 async def _give_replicas(year: Year, site: Site) -> None:
     """A machine is empty after an outage. Its organisation's rollout brings replicas back, because own nodes come first."""
     if not site.containers():
-        await _restart_shop(site)
+        await site.run("for name in web client; do kubectl rollout restart deployment/$name; done")
+        await site.run("for name in web client; do kubectl rollout status deployment/$name --timeout 5m; done")
         await year.heal()
     assert site.containers()
-
-
-async def _restart_shop(site: Site) -> None:
-    await site.run("for name in web client; do kubectl rollout restart deployment/$name; done")
-    await site.run("for name in web client; do kubectl rollout status deployment/$name --timeout 5m; done")
 
 
 async def planned_stop(year: Year) -> None:
@@ -75,12 +71,13 @@ async def all_off(year: Year) -> None:
 
 
 async def full_disk(year: Year) -> None:
-    """The node still answers. The others also replace the replicas that it has of them."""
+    """The node still answers. The others start new replicas for those that it has of them, which end once it has room."""
     clinic, _, city = year.sites
     city.fill_disk()
     await _until_standstill(year, clinic)
     await clinic.run(f"kubectl delete deployment {await year.work(clinic)}")
-    await _restart_shop(clinic)
+    await clinic.run("kubectl rollout restart deployment/client")
+    await clinic.run("kubectl wait deployment/client --for 'jsonpath={.status.updatedReplicas}=2' --timeout 2m")
 
 
 async def chain_crash(year: Year) -> None:
@@ -236,4 +233,4 @@ OF_A_NEW_CLUSTER = {
     "second-machine": Chapter(second_machine),
     "founder-lost": Chapter(founder_lost),
 }
-OF_A_RELEASED_CLUSTER = {"update": Chapter(update), "updated-lab-off": Chapter(partial(outage, number=1, lasts_s=LONG_OUTAGE_S))}
+OF_A_RELEASED_CLUSTER = {"update": Chapter(update), "updated-lab-off": Chapter(partial(outage, number=1))}

@@ -1,6 +1,6 @@
 """Plays a founded cluster's first year on the members' chain, with production keys (`make test-year`).
 
-CHAPTERS names some chapters, and MINUTES the length of long outages. The machines are network namespaces without systemd.
+CHAPTERS names some chapters, and MINUTES the length of the long outage. The machines are network namespaces without systemd.
 """
 
 import asyncio
