@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterable, Mapping
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
+from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings
+from veil.agent.plan.updates import plan_with_updates
 from veil.agent.status import in_full, same, without_names
 from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
@@ -135,4 +136,4 @@ class Plans:
             nfs=self._volumes.nfs.find,
             share=None if desired.own else self._share(),
         )
-        return plan_instance(desired, surroundings)
+        return plan_with_updates(desired, surroundings)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from veil.agent.backoff import History, Trouble, due_s
-from veil.agent.plan.keys import LABEL_SPEC, grace_of
+from veil.agent.plan.keys import LABEL_SPEC, LABEL_VALUES, grace_of
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan, Planned, RestartPolicy
 from veil.manifest.job_policies import Says, forgives_nodes, verdict
@@ -231,8 +231,10 @@ def _container(
     over = final(plan, planned, container, history, health)
     if container is not None and not over and container.labels.get(LABEL_SPEC) != planned.digest:
         return [_remove(container), _do(Verb.CREATE, planned), _do(Verb.START, planned)]
+    has_old_values = container is not None and container.labels.get(LABEL_VALUES) != planned.spec.labels.get(LABEL_VALUES)
     if container is not None and container.state is ContainerState.CREATED:
-        return [_do(Verb.START, planned)]
+        made_again = [_remove(container), _do(Verb.CREATE, planned)] if has_old_values else []
+        return [*made_again, _do(Verb.START, planned)]
     if container is not None and container.state is ContainerState.RUNNING:
         if health.failed is None:
             return []
@@ -244,7 +246,7 @@ def _container(
     if history.interrupted:
         return _restart(planned, container, history, now_s, fresh=True, ignored=False)
     ignored = verdict_on(plan, planned, container) is Says.IGNORE
-    fresh = ignored or plan.once or plan.policy is RestartPolicy.NEVER
+    fresh = ignored or has_old_values or plan.once or plan.policy is RestartPolicy.NEVER
     return _restart(planned, container, history, now_s, fresh=fresh, ignored=ignored)
 
 

@@ -30,6 +30,7 @@ from veil.agent.status import (
     HOST_FORBIDDEN,
     NETWORK_FORBIDDEN,
     NETWORK_UNAVAILABLE,
+    OBJECT_MISSING,
     PORT_TAKEN,
     RUNTIME_CLASS_UNAVAILABLE,
     VOLUME_UNAVAILABLE,
@@ -196,6 +197,11 @@ class Executor:
 
     async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
         """True if the container may have, and has, what it needs beside its image and its network."""
+        if plan.awaits_objects:
+            return False
+        if plan.lacks_key:
+            self._troubles.refused(key, container, OBJECT_MISSING, NotFound("a ConfigMap or Secret has lost a key that it needs"))
+            return False
         if plan.missing_class:
             self._troubles.refused(key, container, RUNTIME_CLASS_UNAVAILABLE, not_offered(plan.missing_class))
             return False

@@ -114,6 +114,8 @@ class InstanceReconciler:
             return None
         if (request := self._restart_requests.wanted(desired.key)) is not None:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
+        if desired.sealed_spec is not None and not plan.lacks_key:
+            await self._refresh_files(desired.key, plan)
         if desired.reserved:
             await self._executor.make_ready(desired.key, plan)
             return None
@@ -128,6 +130,12 @@ class InstanceReconciler:
             if not await self._executor.carry_out(desired.key, plan, decision):
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
+
+    async def _refresh_files(self, key: ReplicaKey, plan: InstancePlan) -> None:
+        try:
+            await asyncio.to_thread(self._volumes.refresh, key.text, plan.volumes)
+        except OSError as error:  # the next look tries again
+            log.warning("%s: the files of a changed ConfigMap or Secret cannot be written: %s", key.text, error.strerror)
 
     async def _hold_to_rules(self, datasets: DatasetGuard, key: ReplicaKey, plan: InstancePlan) -> None:
         """Stops at once what runs under a rule that is withdrawn, and gives what goes on the connections of now."""

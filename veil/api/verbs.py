@@ -30,6 +30,7 @@ from veil.api.kubernetes.as_written import as_written
 from veil.api.kubernetes.job_labels import without_uid_labels
 from veil.api.kubernetes.metadata import changed_notes, merged
 from veil.api.kubernetes.task_labels import task_filter
+from veil.api.kubernetes.unreached import unreached_by
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
@@ -448,6 +449,8 @@ class Verbs:
             warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, space, partial(self._store.list, "Node")))
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
                 autoscaled.warn_of_count(asked, new, self._store)
+            if kind.stored in ("ConfigMap", "Secret") and live is not None and live["spec"] != new["spec"]:
+                warnings += tuple(unreached_by(new, self._store))
             if kind.stored == AUTOSCALER.stored:
                 autoscaled.warn_of_homes(new["metadata"]["namespace"], self._store)
             if kind.stored == "Ingress" and not is_shown(kind, new):

@@ -1,13 +1,14 @@
 """Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a template names, and what of them travels with it. Pure.
 
 A template is sealed together with the contents that it names, so a node that runs a replica needs to ask nobody for them, also
-after a restart without a network. Another content reaches a replica with the next template: `rollout restart` makes one.
+after a restart without a network. Later contents reach the replica's node by :mod:`veil.node.updates`.
 """
 
 import base64
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from veil.manifest.datasets import datasets_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import ONE_POD, begins_with_image, is_for_one_pod, size_of
 from veil.types import Obj
@@ -28,7 +29,7 @@ class ObjectReference(NamedTuple):
 
 
 Objects = dict[str, dict[str, Obj]]
-"""Contents by kind and name: ``texts``, and ``binary`` in base64; for a PersistentVolumeClaim its ``size`` and ``uid``."""
+"""Contents by kind and name: ``texts``, ``binary`` in base64, and ``generation``; for a claim its ``size`` and ``uid``."""
 
 
 def references(template: Obj) -> Iterator[ObjectReference]:
@@ -75,6 +76,29 @@ def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
     return objects
 
 
+def changeable(template: Obj) -> list[ObjectReference]:
+    """Returns the ConfigMaps and Secrets whose changes reach a template's replicas. A dataset's site approves fixed contents."""
+    named = dict.fromkeys(() if datasets_of(template) else references(template))
+    required = {reference[:2] for reference in named if not reference.optional}
+    return [one for one in named if one.kind != CLAIM and not (one.optional and one[:2] in required)]
+
+
+def sealed_generation(objects: Objects, reference: ObjectReference) -> int:
+    """Returns the generation that an object had when ``objects`` were gathered; 0 if it was missing, or before 0.9.0."""
+    return int(objects.get(reference.kind, {}).get(reference.name, {}).get("generation", 0))
+
+
+def lacks_variable(template: Obj, objects: Objects) -> bool:
+    """True if a variable needs a key that ``objects`` lack."""
+    for container in (*(template.get("containers") or ()), *(template.get("initContainers") or ())):
+        for entry in container.get("env") or ():
+            for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
+                named = (entry.get("valueFrom") or {}).get(field)
+                if named and not named.get("optional") and text_of(objects, kind, named) is None:
+                    return True
+    return False
+
+
 def missing(template: Obj, objects: Objects) -> list[ObjectReference]:
     """Returns the references that are not optional and that ``objects`` lacks."""
     wanted = dict.fromkeys(one for one in references(template) if not one.optional)
@@ -93,6 +117,12 @@ def _contents(kind: str, obj: Obj) -> Obj:
         begins = {"imageFiles": True} if begins_with_image(spec) else {}
         alone = {ONE_POD: True} if is_for_one_pod(spec) else {}
         return {"size": size_of(spec), "uid": obj["metadata"]["uid"].replace("-", ""), **begins, **alone}
+    generation = obj.get("metadata", {}).get("generation")
+    return values_of(kind, spec) | ({"generation": generation} if generation else {})
+
+
+def values_of(kind: str, spec: Obj) -> Obj:
+    """Returns the ``texts`` and ``binary`` of a ConfigMap's or Secret's spec."""
     if kind == "ConfigMap":
         return {"texts": dict(spec.get("data") or {}), "binary": dict(spec.get("binaryData") or {})}
     texts, binary = {}, {}

@@ -195,6 +195,7 @@ class Duties:
             node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.said),
             templates=self._templates,
         )
+        desired = self._parts.work.updated_objects.applied_to(desired, bindings)
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
         self.figures.learn(one.resources for one in desired.values())

@@ -36,6 +36,7 @@ TABLE = (
     (FileFate.REPLACEABLE, "journal.db-* channel-*.db* sealing-keys ceremony posts renewal"),
     # The chain, other members or the provider have them.
     (FileFate.REPLACEABLE, "store.db* unproven.jsonl pads transcripts chain/data api/provider.json standby-names home-keys"),
+    (FileFate.REPLACEABLE, "standby-keys updated-objects"),
     # They belong to containers, which end with the machine.
     (FileFate.REPLACEABLE, "containerd docker/* processes pods runtimes volumes networks logs evicted guest-book.json"),
     # The node and the chain's service make them again.

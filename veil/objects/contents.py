@@ -128,6 +128,10 @@ class Contents:
         open_part(await self._sealed(envelope, digest), key)
         self.lend({digest: key}, life=life, instead_of=())
 
+    async def template_by(self, envelope: Envelope, key: Secret) -> Body:
+        """Opens a sealed spec for the caller alone. Raises MeshUnavailable, and Untrusted for a false key."""
+        return decode(open_part(await self._sealed(envelope, Digest(envelope.template)), key), Body, max_bytes=BODY_MAX_BYTES)
+
     async def readers(self, envelope: Envelope, digest: Digest) -> frozenset[PeerId]:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
         return frozenset(PeerId(home) for home, _ in (await self._sealed(envelope, digest)).homes)

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from veil.errors import VeilError
 from veil.homes.acting import ActingHome
 from veil.manifest import autoscalers
-from veil.manifest.references import missing, references, replaced
+from veil.manifest.references import gathered, lacks_variable, missing, references, replaced
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
@@ -84,7 +84,8 @@ class Resealing:
             return self._store.find(kind, envelope.namespace, name)
 
         lacks = missing(template, objects) if sealed else []
-        if any(find(one.kind, one.name) for one in lacks) or replaced(template, objects, find):
+        has_new_key = sealed and lacks_variable(template, objects) and not lacks_variable(template, gathered(template, find))
+        if has_new_key or any(find(one.kind, one.name) for one in lacks) or replaced(template, objects, find):
             metadata = template.get("metadata") or {}
             notes = {**(metadata.get("annotations") or {}), SUPPLIED: str(row.generation)}
             whole = {**template, "metadata": {**metadata, "annotations": notes}}

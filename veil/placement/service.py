@@ -71,7 +71,7 @@ from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.peers.status import HeldRecords, StatusDetails, StatusRecord
 from veil.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import AnyBound, InstanceStatus, MessageBundle, Renew
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, Leaf, MessageBundle, Renew
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
@@ -283,6 +283,10 @@ class PlacementService:
     def hears(self, holder: PeerId, key: ReplicaKey) -> bool:
         """True if ``holder`` itself has reported the replica, or its end, to this node of late."""
         return self._core.statuses.inbox.hears(holder, key)
+
+    def hears_no_rival(self, leaf: Leaf) -> bool:
+        """True if this node knows as a committee member that no other node holds the leaf's replica."""
+        return not self._core.holders.is_listening and not self._core.holders.is_held_by_another(leaf)
 
     def is_leaving(self, key: ReplicaKey) -> bool:
         """True if the replica's holder has told this node that it wants to be replaced."""

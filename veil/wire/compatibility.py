@@ -77,6 +77,7 @@ BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain b
 RARE_BLOCKS = ReleaseFeature((0, 9, 0))  # an idle members' chain rests for minutes
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
 DISRUPTION_BUDGETS = ReleaseFeature((0, 9, 0))  # a node reads budgets, and gives draining nodes their turns
+OBJECT_UPDATES = ReleaseFeature((0, 9, 0))  # a changed ConfigMap or Secret reaches the nodes that hold its replicas
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload

@@ -34,6 +34,7 @@ from veil.wire.peers.services import NamesDeposit, ServicesQuestion, StandbyQues
 from veil.wire.peers.sources import SourcesQuestion
 from veil.wire.peers.status import StatusBatch, StatusRecord
 from veil.wire.peers.tasks import TasksQuestion
+from veil.wire.peers.updates import KeysDeposit, ObjectKeysQuestion
 from veil.wire.peers.use import UseQuestion
 from veil.wire.peers.views import ViewQuestion
 from veil.wire.peers.words import WordsQuestion
@@ -99,6 +100,9 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         ],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
         "move-turns/1": [TurnsQuestion(SPACE, ((HELLO, 1, 0),))],
+        "keys-deposit/1": [KeysDeposit(HELLO, 1, b"", 1, b"")],
+        "object-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
+        "standby-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
         "probe/1": [b""],
         "renew/1": [renewal],
         "renewals/1": [Renewals(renewals=(renewal,))],

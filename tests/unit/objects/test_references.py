@@ -55,7 +55,7 @@ async def test_contents_travel_with_the_template(world: World) -> None:
     assert secret["spec"]["data"] == {"password": "aHVudGVyMg=="}
     await apply(world, WEB)
     body = await sealed(world.first)
-    assert body.spec["objects"] == {"Secret": {"login": {"texts": {"password": "hunter2"}, "binary": {}}}}
+    assert body.spec["objects"] == {"Secret": {"login": {"texts": {"password": "hunter2"}, "binary": {}, "generation": 1}}}
     assert "objects" not in body.spec["template"]
 
 
@@ -121,3 +121,13 @@ async def test_what_comes_later_is_brought_by_another_template(world: World) -> 
     await resealing.sync()
     await reader.sync()
     assert node.store.get("Workload", "default", "hello")["metadata"]["generation"] == generation + 1, "once is enough"
+
+
+async def test_a_key_that_a_variable_lacked_comes_with_another_template(world: World) -> None:
+    node, secret = world.first, await apply(world, SECRET)
+    variable = "env: [{name: USER, valueFrom: {secretKeyRef: {name: login, key: user}}}]"
+    await apply(world, WEB.replace("envFrom: [{secretRef: {name: login}}]", variable))
+    node.store.put(await node.writer.apply(valid({**secret, "spec": {"data": {"user": "bWU="}}}), secret))
+    given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store, "acting": node.acting}
+    await Resealing(**given, contents=Contents(node.mesh, node.identity, node.projection), apply=node.writer.apply).sync()
+    assert (await sealed(node)).spec["objects"]["Secret"]["login"]["texts"] == {"user": "me"}

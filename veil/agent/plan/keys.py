@@ -22,6 +22,8 @@ LABEL_REPLICA = "veil.dev/replica"
 LABEL_CONTAINER = "veil.dev/container"
 LABEL_GRACE = "veil.dev/grace-seconds"
 LABEL_SPEC = "veil.dev/spec"
+LABEL_VALUES = "veil.dev/values"
+"""A container has this label if a changed ConfigMap or Secret gave it other variables or mounts than its template has."""
 LABEL_SIDECAR = "veil.dev/sidecar"
 """This label of a sidecar holds its place among the sidecars, from 1 on, in the order of their start. They end last."""
 
@@ -65,6 +67,12 @@ class DesiredInstance:
     """True if one of them waits for it to end: containers that it has may restart, as those of a pod do."""
     runs: bool = True
     """True if it may run at all now. Where not it is stopped, and kept for when it may."""
+    sealed_spec: Mapping[str, Any] | None = None
+    """The template with the ConfigMaps and Secrets that were sealed with it, where ``spec`` has later ones."""
+    awaits_objects: bool = False
+    """True while a changed ConfigMap or Secret is on its way. Containers run on, and none starts."""
+    lacks_key: bool = False
+    """True if one has lost a key that a variable needs. That has the same effect."""
     stop_s: int | None = None
     """The grace period of a Pod with ``once`` that is deleted or has failed. It ends for good, and keeps its status and logs."""
 

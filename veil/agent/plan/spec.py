@@ -88,6 +88,9 @@ class InstancePlan:
     grace_s: int
     containers: tuple[Planned, ...]
     once: bool = False
+    awaits_objects: bool = False
+    lacks_key: bool = False
+    """With either, no container starts (:mod:`veil.agent.plan.updates`)."""
     is_ending: bool = False
     """True if no container is started any more."""
     restarts_max: int | None = None

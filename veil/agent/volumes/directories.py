@@ -18,6 +18,7 @@ from threading import Lock
 from typing import Any
 from uuid import UUID
 
+from veil.agent.volumes.files import keep_only, make_folder, put_file
 from veil.agent.volumes.guest_claims import GuestClaims
 from veil.agent.volumes.guest_disk import INSTANCES, GuestDisk
 from veil.agent.volumes.guest_folders import GuestFolder
@@ -173,7 +174,7 @@ def volumes_of(
             dataset=dataset,
             must_be=str(what.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
             image_files=kind is VolumeKind.CLAIM and bool(what.get("imageFiles", False)),
-            places=_places_in(template, name) if is_of_files else {},
+            places=_places_in(template, name) if is_of_files or kind is VolumeKind.SECRET else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return volumes
@@ -290,6 +291,19 @@ class Volumes:
                     raise NotFound(f"volume {volume.name}: {error.message}", hint=error.hint) from None
             self._prepare(instance, volumes, memory_bytes)
 
+    def refresh(self, instance: str, volumes: Iterable[Volume]) -> None:
+        """Gives exactly their present files to the secrets that :meth:`prepare` has made. Raises OSError."""
+        with self._instances[instance]:
+            for volume in volumes:
+                if volume.kind is not VolumeKind.SECRET or not volume.source.is_dir():
+                    continue
+                is_writable = volume.source.stat().st_mode & 0o002  # it never had a file, and keeps those of containers
+                if volume.files and is_writable:
+                    volume.source.chmod(0o755)
+                if volume.files or not is_writable:
+                    _fill(volume)
+                    keep_only(volume.source, {*volume.files, *volume.places})
+
     def write_hosts(self, file: HostsFile) -> None:
         """Writes a hosts file; it has a few bytes, so the event loop may call this. Raises OSError."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -309,10 +323,7 @@ class Volumes:
             if not volume.source.is_dir():
                 volume.source.mkdir(parents=True)
                 volume.source.chmod(0o755 if volume.files else 0o777)
-            for name, content in volume.files.items():
-                (volume.source / name).parent.mkdir(parents=True, exist_ok=True)
-                _write(volume.source / name, content, volume.file_modes.get(name, volume.file_mode))
-            _make_places(volume.source, volume.places)
+            _fill(volume)
             self._mount_parts(volume)
 
     def _mount_parts(self, volume: Volume) -> None:
@@ -396,15 +407,19 @@ def _places_in(template: Mapping[str, Any], name: str) -> dict[str, bool]:
     return found
 
 
-def _make_places(volume: Path, places: Mapping[str, bool]) -> None:
-    """Makes the mount points of inner volumes: a runtime cannot where the outer one is read-only. Blocks. Raises OSError."""
-    for path, is_file in places.items():
-        place = volume / path
-        place.parent.mkdir(parents=True, exist_ok=True)
-        if is_file:
-            place.touch()
-        else:
-            place.mkdir(exist_ok=True)
+def _fill(volume: Volume) -> None:
+    """Writes a volume's files, and the mount points of inner volumes: a runtime cannot where the outer one is read-only.
+
+    A mount point that was replaced would lose its mount. Blocks. Raises OSError.
+    """
+    for name, content in volume.files.items():
+        if name not in volume.places or not os.path.lexists(volume.source / name):
+            put_file(volume.source, name, content, volume.file_modes.get(name, volume.file_mode))
+    for path, is_file in volume.places.items():
+        if not is_file:
+            make_folder(volume.source, path)
+        elif not os.path.lexists(volume.source / path):
+            put_file(volume.source, path, b"", FILE_MODE)
 
 
 def _files_of(volume: Mapping[str, Any]) -> set[str]:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from veil.mesh.ports import Handler
-from veil.node.homes.committee import CommitteeLink, ShareHolders
+from veil.node.homes.committee import CommitteeLink, standing_in
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.further import FurtherHomes
 from veil.node.homes.keeper import NamesKeeper
@@ -15,8 +15,7 @@ from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.circles import Duty
 from veil.node.peers.services import PERIOD_S
-from veil.placement.gate.claims import needs_endorsements
-from veil.types import NamespaceId, PeerId
+from veil.types import NamespaceId
 from veil.wire.objects import namespace_id
 
 LOOK_S = 10.0
@@ -34,7 +33,7 @@ class HomesCapability(Capability):
         self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
         self._keys = HomeKeys(directory, base.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
         self._keeper = NamesKeeper(directory, state.mesh, state.projection, base.clock, placement.admit)
-        link = CommitteeLink(state.mesh, self._committee, self._keeper.handlers)
+        link = CommitteeLink(state.mesh, partial(standing_in, placement.local), self._keeper.handlers)
         self._deposits = NameDeposits(link, base.clock, self._names)
         node.traffic.service_directory.ask_committee = partial(ask_committee, link, placement.records_of)
 
@@ -59,13 +58,6 @@ class HomesCapability(Capability):
         await self._keys.sync()
         if self._node.state.contents.lendings != before:
             self._node.circles.wake(Duty.OBJECTS)
-
-    def _committee(self) -> ShareHolders | None:
-        """Returns None where holders need no endorsements: a coordinator could then call any node a holder."""
-        local = self._node.work.placement.local
-        if local.epoch is None or not needs_endorsements(local.view):
-            return None
-        return ShareHolders(tuple(map(PeerId, local.epoch.key_epoch.committee)), local.epoch.key_epoch.threshold)
 
     def _names(self) -> dict[NamespaceId, bytes]:
         state, directory = self._node.state, self._node.traffic.service_directory

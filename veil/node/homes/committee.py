@@ -6,6 +6,8 @@ from typing import NamedTuple
 
 from veil.mesh.ports import Handler, Mesh, PeerState
 from veil.node.peers.reachability import ASK_DEADLINE_S
+from veil.placement.gate.claims import needs_endorsements
+from veil.placement.local import Local
 from veil.types import PeerId
 
 
@@ -29,6 +31,13 @@ class CommitteeLink:
         if member == self.mesh.peer_id:
             return await self.own[protocol](member, payload)
         return await self.mesh.request(member, protocol, payload, deadline_s=ASK_DEADLINE_S)
+
+
+def standing_in(local: Local) -> ShareHolders | None:
+    """Returns the committee; None where holders need no endorsements: a coordinator could then call any node a holder."""
+    if local.epoch is None or not needs_endorsements(local.view):
+        return None
+    return ShareHolders(tuple(map(PeerId, local.epoch.key_epoch.committee)), local.epoch.key_epoch.threshold)
 
 
 def alive_among(mesh: Mesh, peers: Collection[PeerId]) -> dict[PeerId, int]:

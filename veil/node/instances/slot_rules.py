@@ -84,6 +84,7 @@ class SlotTask:
             key=self._binding.key,
             workload=self._binding.workload,
             spec=self.template,
+            sealed_spec=None,
             resources=self.asked,
             claims={volume: slot.claims[its] for volume, its in self._claims.items() if its in slot.claims},
             has_claims=slot.has_claims or not self._claims,

@@ -30,6 +30,7 @@ from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.signin.capability import SignInCapability
 from veil.node.sites.capability import SitesCapability
 from veil.node.tasks.capability import TasksCapability
+from veil.node.updates.capability import UpdatesCapability
 from veil.node.usage.capability import UsageCapability
 from veil.types import Obj
 
@@ -43,6 +44,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     SitesCapability,
     OwnersCapability,
     HomesCapability,
+    UpdatesCapability,
     SignInCapability,
     PlacePoolsCapability,
     TasksCapability,

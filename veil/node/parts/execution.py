@@ -10,6 +10,7 @@ from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
 from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
+from veil.node.instances.updated_objects import UpdatedObjects
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
@@ -40,6 +41,7 @@ class Execution:
     hosting: Hosting
     draining: Draining
     exposure: Exposure
+    updated_objects: UpdatedObjects
 
 
 def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circles: Circles) -> Execution:
@@ -75,6 +77,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         hosting=hosting,
         draining=draining,
         exposure=exposure,
+        updated_objects=UpdatedObjects(base.settings.directory, base.identity, state.projection, base.clock),
     )
 
 

@@ -58,12 +58,13 @@ def next_step(
 def template_digest(desired: DesiredInstance) -> str:
     """Returns a digest of the template, and of the directories that a replica's own claims have in place of the workload's.
 
-    Another release or setting of the node restarts no pod.
+    Another release or setting of the node, or a changed ConfigMap or Secret, restarts no pod.
     """
     home = f"{home_name(desired.key.object_id, desired.uid, desired.line)}/"
     own = [one["name"] for one in desired.spec.get("volumes") or () if "name" not in one.get("claim", {})]
     paths = [found.path for name in own if (found := desired.claims.get(name)) and not found.path.startswith(home)]
-    return hashlib.sha256(msgspec.json.encode(dict(desired.spec), order="sorted") + "".join(paths).encode()).hexdigest()[:32]
+    template = dict(desired.sealed_spec or desired.spec)
+    return hashlib.sha256(msgspec.json.encode(template, order="sorted") + "".join(paths).encode()).hexdigest()[:32]
 
 
 def image_refusal(plan: InstancePlan, policy: ImagePolicy) -> tuple[Refusal | None, bool]:

@@ -6,7 +6,7 @@ Each method may be called again at any time, also by another agent after a crash
 import asyncio
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
@@ -107,6 +107,14 @@ class PodReconciler:
 
     def _track(self, desired: DesiredInstance) -> _Tracked:
         """Raises InvalidInput for a template that no node can run."""
+        try:
+            return self._track_exactly(desired)
+        except InvalidInput:
+            if desired.sealed_spec is None:
+                raise
+        return self._track_exactly(replace(desired, spec=desired.sealed_spec, lacks_key=True))
+
+    def _track_exactly(self, desired: DesiredInstance) -> _Tracked:
         before = self._tracked.get(desired.key)
         if before is not None and before.desired == desired:
             return before

@@ -14,6 +14,7 @@ from veil.agent.status import (
     CONTAINER_ERROR,
     IMAGE_PULL,
     NETWORK_UNAVAILABLE,
+    OBJECT_MISSING,
     VOLUME_UNAVAILABLE,
     WAITING_FOR_CLAIM,
 )
@@ -91,7 +92,9 @@ class PodStarts:
         key, now_s = desired.key, self._clock.now_s()
         if (trouble := self._troubles.get(key)) is not None and trouble.holds(now_s):
             return self._delay(key)
-        if any(pod.is_deleted and pod.is_awaited(now_s) for pod in view.pods):
+        if desired.lacks_key:
+            return StartDelay(WAIT_S, OBJECT_MISSING, "a ConfigMap or Secret has lost a key that it needs")
+        if desired.awaits_objects or any(pod.is_deleted and pod.is_awaited(now_s) for pod in view.pods):
             return StartDelay(WAIT_S)
         claims = {claim_name(volume) for volume in plan.volumes if volume.kind is VolumeKind.CLAIM}
         if claims and holds_claims(self._workloads.deleted_pods(), claims):
@@ -158,8 +161,17 @@ class PodStarts:
 
     async def _prepare(self, desired: DesiredInstance) -> GatewayNetwork:
         network = await self._networks.prepare(desired)
+        if desired.sealed_spec is not None and not desired.lacks_key:
+            await self._refresh(desired, network)
         self._prepared[desired.key] = desired
         return network
+
+    async def _refresh(self, desired: DesiredInstance, network: GatewayNetwork) -> None:
+        surroundings = replace(self.setup.surroundings, with_network=network.applied, node_address=network.address)
+        try:
+            await self._workloads.refresh_secrets(desired.key, objects_of(desired, surroundings))
+        except (Refused, InvalidInput) as error:
+            log.warning("%s keeps its last ConfigMaps and Secrets: %s", desired.key.text, error.reason)
 
     async def adopt(self, desired: DesiredInstance) -> None:
         """Notes that the controller is active, and keeps the network of an Instance that an earlier agent started.

@@ -17,6 +17,7 @@ from veil.pods.marks import INSTANCE, PodRole, instance_of
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.objects.controllers import switch
 from veil.pods.objects.instance import InstanceObjects
+from veil.pods.objects.secret_values import data_for
 from veil.types import Obj, ReplicaKey
 
 log = logging.getLogger(__name__)
@@ -88,6 +89,14 @@ class InstanceWorkloads:
         except AlreadyExists:
             return False
         return True
+
+    async def refresh_secrets(self, key: ReplicaKey, objects: InstanceObjects) -> None:
+        """Gives the values of ``objects`` to the Instance's controller, if it has one. The kubelet then updates the files."""
+        controllers = self._controllers[objects.controller["kind"]].objects.values()
+        for running in [controller for controller in controllers if instance_of(controller) == key]:
+            for secret in objects.secrets:
+                data = data_for(running, objects.controller, secret) if secret["type"] == "Opaque" else secret["data"]
+                await self._namespace.patch(SECRETS, secret["metadata"]["name"], {"data": data})
 
     async def _put_claim(self, claim: Obj) -> None:
         """Enlarges or makes a claim, in this order: a full quota refuses to create even a claim that is there."""

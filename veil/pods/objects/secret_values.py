@@ -43,3 +43,27 @@ def secret(key: ReplicaKey, name: str, kind: str, values: Mapping[str, bytes]) -
         "type": kind,
         "data": {name: base64.b64encode(value).decode() for name, value in values.items()},
     }
+
+
+def data_for(running: Obj, wanted: Obj, values: Obj) -> dict[str, str]:
+    """Returns the data of the Secret ``values``, which is made for the controller ``wanted``, under the keys of a running one.
+
+    A pod's spec is fixed. So it gets no new file, and equal values that share a key change only together.
+    """
+    present, by_key = _keys_by_use(wanted), dict[str, set[str | None]]()
+    for use, key in _keys_by_use(running).items():
+        by_key.setdefault(key, set()).add(present.get(use))
+    return {key: values["data"][new] for key, news in by_key.items() if len(news) == 1 for new in news if new is not None}
+
+
+def _keys_by_use(controller: Obj) -> dict[tuple[str, ...], str]:
+    pod, keys = controller["spec"]["template"]["spec"], dict[tuple[str, ...], str]()
+    items = {volume["name"]: volume.get("secret", {}).get("items", ()) for volume in pod.get("volumes", ())}
+    for container in (*pod.get("initContainers", ()), *pod["containers"]):
+        for variable in container.get("env", ()):
+            if reference := variable.get("valueFrom", {}).get("secretKeyRef"):
+                keys[container["name"], variable["name"]] = reference["key"]
+        for mount in container.get("volumeMounts", ()):
+            for item in items.get(mount["name"], ()):
+                keys[container["name"], mount["mountPath"], item["path"]] = item["key"]
+    return keys

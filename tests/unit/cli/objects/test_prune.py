@@ -61,6 +61,8 @@ OF_OTHER_KINDS = """
 ---
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: old}, spec: {podSelector: {}, ingress: [{}]}}
 ---
+{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: old}, spec: {selector: {}, minAvailable: 1}}
+---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: {name: old}

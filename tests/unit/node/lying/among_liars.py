@@ -115,9 +115,10 @@ class AmongLiars(Whole):
         await self.apply(kinds["Service"], "web", {"selector": {"veil.dev/workload": "hello"}, "ports": [{"port": 80}]})
         await self.apply(TASKPOOL, "pool", {"slot": {"cpu": "2", "memory": "8Gi"}})
 
-    async def apply(self, kind, name, spec):
+    async def apply(self, kind, name, spec, generation=1):
         """Admits the object as the API does, and writes it to the chain."""
         writer, base = Mock(wraps=FakeWriter()), self.node.base
+        self.world.store.delete(kind.stored, "default", name)
         verbs = Verbs(self.world.store, writer, base.clock, base.random)
         await verbs.create(USER, target(kind), {"metadata": {"name": name}, "spec": spec}, Options())
         parts = writer.apply.call_args.args[0].parts
@@ -129,7 +130,9 @@ class AmongLiars(Whole):
                 to = {"object_id": parts.object_id, "epoch": 1, "threshold": 1, "shares": (), "homes": (HOME.peer_id,)}
                 self.signs[Content.SEALED] += ((key := new_content_key()).reveal(),)
                 fields[piece] = await self.world.mesh.put(encode(make_part(encode(content), key, piece=piece, **to)))
-        self.world.anchor(parts.kind, parts.object_id, encode(Envelope(uid=parts.object_id[16:], **fields)))
+        self.world.anchor(
+            parts.kind, parts.object_id, encode(Envelope(uid=parts.object_id[16:], **fields)), generation=generation
+        )
         await self.node.state.reader.sync()
 
     def set_policy(self, least_version, *, has_channel):

@@ -55,7 +55,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     ),
     "ObjectMissing": (
         Cause.IN_PROGRESS,
-        "It names a ConfigMap, Secret or PersistentVolumeClaim that is not in its namespace.",
+        "It names a ConfigMap, Secret or PersistentVolumeClaim that is not in its namespace, or a key that was removed.",
         "Apply the missing object. The workload then continues automatically.",
     ),
     "WaitingForClaim": (

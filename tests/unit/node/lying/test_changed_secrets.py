@@ -1,0 +1,150 @@
+"""A whole node is home node, committee member and holder for a Secret that changes, and the others lie or are silent."""
+
+import asyncio
+import base64
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from msgspec import structs
+
+from tests.unit.node.lying.among_liars import DATABASE, HOME, HOST, RUNNING
+from tests.unit.node.tasks.pool_world import pod_spec
+from veil.access.table import Content
+from veil.api.kinds import SECRET, WORKLOAD
+from veil.api.kubernetes.unreached import unreached_by
+from veil.manifest.references import gathered
+from veil.mesh.ports import PeerState
+from veil.node.instances.replicas import desired_instances
+from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
+from veil.node.parts.circles import Duty
+from veil.node.updates.capability import UpdatesCapability
+from veil.node.updates.fetching import HOME_PATIENCE_S, open_deposits
+from veil.placement.gate.claims import ReplicaClaim
+from veil.wire.codec import decode, encode
+from veil.wire.compatibility import ENDORSEMENTS
+from veil.wire.objects import KINDS, Body, object_id
+from veil.wire.peers.status import STATUS, StatusRecord
+from veil.wire.peers.updates import KEYS_DEPOSIT, OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.wire.placement.rounds import Renew
+from veil.wire.presence import Presence
+
+pytestmark = pytest.mark.looptime
+
+SHOP, LOGIN = object_id("default", "shop"), object_id("default", "login")
+TEMPLATE = {"containers": [pod_spec()["containers"][0] | {"envFrom": [{"secretRef": {"name": "login", "optional": True}}]}]}
+
+
+async def rotate(world, word, generation):
+    """Returns the keys that open the new value."""
+    await world.apply(SECRET, "login", {"data": {"word": base64.b64encode(word).decode()}}, generation)
+    return ObjectKeys(((sealed_spec_of(world.world.projection.object(KINDS["Secret"], LOGIN)), world.signs[Content.SEALED][-1]),))
+
+
+async def with_shop(world):
+    world.set_policy(ENDORSEMENTS.since, has_channel=False)
+    await world.turn()
+    await world.turn(world.local.settings.lease_s)
+    await world.apply(WORKLOAD, "shop", {"confidential": True, "template": TEMPLATE})
+    await world.hold(world.host, [claim := world.true_claim(world.host, SHOP)])
+    return claim
+
+
+async def ask(machine, protocol, claim):
+    record = StatusRecord(number=1, report=Renew(claim.bound, RUNNING), endorsements=claim.endorsements)
+    return await machine.mesh.request(HOME.peer_id, protocol, encode(ObjectKeysQuestion(record)))
+
+
+def false_claims(world, true):
+    """Returns the holder's claim, an unendorsed one, a former one, one that was scaled away, and another workload's."""
+    liar = world.liars[0]
+    endorsed = world.true_claim(liar, SHOP), world.true_claim(liar, SHOP, replica=1), world.true_claim(liar, DATABASE)
+    return [true, ReplicaClaim(world.append(world.leaf(liar, SHOP))), *endorsed]
+
+
+def see(world, machine, state, version="0.9.0"):
+    world.world.mesh.see(machine.peer, state, metadata=encode(Presence(version, "ByPeers")))
+
+
+async def test_a_home_node_gives_the_key_only_to_the_holder_of_a_template_that_names_it(world):
+    claim, liar, nothing = await with_shop(world), world.liars[0], encode(ObjectKeys())
+    keys = await rotate(world, b"new", 2)
+    assert await ask(world.host, OBJECT_KEYS, claim) == encode(keys)
+    for false in false_claims(world, claim):
+        await world.send(liar, STATUS, world.batch(false))
+        assert await ask(liar, OBJECT_KEYS, false) == nothing
+    see(world, world.host, PeerState.ALIVE, "0.8.0")
+    await world.node.state.reader.sync()
+    (warning,) = unreached_by(world.world.store.get("Secret", "default", "login"), world.world.store)
+    assert warning.endswith("`veil rollout restart` for shop")
+    await world.apply(WORKLOAD, "shop", {"confidential": True, "template": TEMPLATE}, generation=2)
+    assert await ask(world.host, OBJECT_KEYS, claim) == encode(keys)
+    await world.hold(world.member, [successor := world.true_claim(world.member, SHOP, generation=2)])
+    assert (await ask(world.host, OBJECT_KEYS, claim), await ask(world.member, OBJECT_KEYS, successor)) == (nothing, encode(keys))
+    world.set_list(HOST)
+    await world.turn()
+    assert await ask(world.member, OBJECT_KEYS, successor) == nothing
+
+
+async def test_two_members_stand_in_for_a_dead_home_node_and_only_to_the_holder(world):
+    claim, liar, taken = await with_shop(world), world.liars[0], AsyncMock(return_value=b"")
+    keys = await rotate(world, b"new", 2)
+    for machine in (world.member, liar):
+        see(world, machine, PeerState.ALIVE)
+        machine.mesh.serve(KEYS_DEPOSIT, taken)
+    await world.capability(UpdatesCapability)._giver.sync_deposits()
+    second, third = (decode(call.args[1], KeysDeposit) for call in taken.call_args_list)
+    spoilt = structs.replace(third, share=third.share[::-1])
+    await world.send(liar, KEYS_DEPOSIT, spoilt)
+    assert not await ask(world.host, STANDBY_KEYS, claim)
+    world.world.homes(world.liars[1].peer)
+    see(world, world.liars[1], PeerState.DEAD)
+    for false in false_claims(world, claim):
+        assert not await ask(liar, STANDBY_KEYS, false)
+    first = decode(await ask(world.host, STANDBY_KEYS, claim), KeysDeposit)
+    assert (open_deposits([third], 1), open_deposits([spoilt, first, second], 2)) == (ObjectKeys(), keys)
+
+
+async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world, tmp_path):
+    node, store, answer = world.node, world.world.store, AsyncMock()
+    node.circles.loops[Duty.AGENT] = Mock()
+    old = await rotate(world, b"old", 2)
+    objects = gathered(TEMPLATE, lambda kind, name: store.find(kind, "default", name))
+    bindings = [
+        replace(node.work.placement.bindings()[0], template=encode(Body(spec={"template": TEMPLATE, "objects": objects})))
+    ]
+
+    def seen(updated=node.work.updated_objects):
+        (instance,) = updated.applied_to(desired_instances(bindings, world.world.projection, caught_up=True), bindings).values()
+        return [variable["value"] for variable in instance.spec["containers"][0].get("env", ())], instance.awaits_objects
+
+    async def fetch(keys):
+        answer.return_value = encode(keys)
+        await world.capability(UpdatesCapability)._fetcher.sync()
+        await asyncio.sleep(1)
+
+    assert seen() == (["old"], False)
+    new = await rotate(world, b"okapi-new", 3)
+    world.world.homes(world.host.peer)
+    world.host.mesh.serve(OBJECT_KEYS, answer)
+    see(world, world.host, PeerState.ALIVE)
+    assert seen() == (["old"], True)
+    await fetch(ObjectKeys((*old.keys, (new.keys[0][0], old.keys[0][1]))))
+    assert seen() == (["old"], True)
+    see(world, world.host, PeerState.ALIVE, "0.8.0")
+    assert seen() == (["old"], False)
+    see(world, world.host, PeerState.ALIVE)
+    await asyncio.sleep(HOME_PATIENCE_S)
+    assert seen() == (["old"], False)
+    await fetch(new)
+    await asyncio.gather(*world.capability(UpdatesCapability)._fetcher._tasks.values())
+    restarted = UpdatedObjects(tmp_path, HOME, world.world.projection, node.base.clock)
+    await restarted.sweep()
+    assert seen() == seen(restarted) == (["okapi-new"], False)
+    (file,) = (tmp_path / FOLDER).iterdir()
+    assert b"okapi-new" not in file.read_bytes()
+    world.world.forget("Secret", LOGIN)
+    assert seen() == ([], False)
+    restarted.applied_to({}, [])
+    await restarted.sweep()
+    assert not file.exists()

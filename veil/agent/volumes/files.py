@@ -1,0 +1,68 @@
+"""Writes the files of a config or secret while containers have the volume mounted.
+
+Containers can write to a volume that was empty at their start, and leave links in it. So each file is made beside the volume and
+moved into it, and no path inside of it is followed.
+"""
+
+import os
+import stat
+import tempfile
+from collections.abc import Collection
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+DEPTH_MAX = 32
+
+_FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
+
+
+def put_file(volume: Path, path: str, content: bytes, mode: int) -> None:
+    """Replaces a file whole or not at all, unless it has this content. Raises OSError."""
+    *folders, name = path.split("/")
+    with ExitStack() as stack:
+        folder = _opened(volume, folders, stack)
+        if not _has_content(folder, name, content):
+            draft = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=volume.parent))) / "file"
+            draft.write_bytes(content)
+            draft.chmod(mode)
+            os.replace(draft, name, dst_dir_fd=folder)  # noqa: TID251 - into an open folder, on a tmpfs
+
+
+def make_folder(volume: Path, path: str) -> None:
+    """Raises OSError."""
+    with ExitStack() as stack:
+        _opened(volume, path.split("/"), stack)
+
+
+def _opened(volume: Path, steps: list[str], stack: ExitStack) -> int:
+    stack.callback(os.close, folder := os.open(volume, _FOLDER))
+    for step in steps:
+        with suppress(FileExistsError):
+            os.mkdir(step, dir_fd=folder)
+        stack.callback(os.close, folder := os.open(step, _FOLDER, dir_fd=folder))
+    return folder
+
+
+def _has_content(folder: int, name: str, content: bytes) -> bool:
+    try:
+        file = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
+    except FileNotFoundError:
+        return False
+    try:
+        if not stat.S_ISREG(os.fstat(file).st_mode):
+            return False
+        with open(f"/proc/self/fd/{file}", "rb") as opened:
+            return opened.read(len(content) + 1) == content
+    finally:
+        os.close(file)
+
+
+def keep_only(volume: Path, paths: Collection[str]) -> None:
+    """Removes all other files. Raises OSError."""
+    for where, inner, names, folder in os.fwalk(volume):
+        within = Path(where).relative_to(volume)
+        if len(within.parts) >= DEPTH_MAX:
+            inner.clear()
+        for name in names:
+            if str(within / name) not in paths:
+                os.unlink(name, dir_fd=folder)

@@ -1,0 +1,186 @@
+"""Keeps the newer ConfigMaps and Secrets of this node's replicas, and puts them in the place of the sealed ones.
+
+The chain says which object has changed, so no other node can hide a change or bring an old value back. Until the new value is
+here, the replica's containers run on and none starts. That wait is bounded: work must go on while no node can give the value.
+Values are sealed to this node on its disk, so that they outlast a restart without a network.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Literal
+
+import msgspec
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.references import MISSING
+from veil.durable import replace_file
+from veil.errors import VeilError
+from veil.identity import Identity, seal
+from veil.manifest.references import ObjectReference, changeable, sealed_generation
+from veil.node.instances.replicas import template_of
+from veil.store.envelopes import envelope_of
+from veil.store.journal import Binding
+from veil.store.projection import Projection
+from veil.store.rows import ObjectRow
+from veil.types import Clock, NamespaceId, Obj, ObjectId, ReplicaKey
+from veil.wire.codec import decode
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, object_id
+
+log = logging.getLogger(__name__)
+
+FOLDER = "updated-objects"
+
+
+class _Update(msgspec.Struct, frozen=True):
+    format: Literal["updated-object/1"]
+    generation: int
+    digest: bytes
+    values: dict[str, Any]
+
+
+@dataclass(slots=True)
+class _Replica:
+    binding: Binding
+    sealed: dict[ObjectReference, int]
+    """The generation of each object in its sealed template."""
+    changes: dict[ObjectReference, _Update | None] = field(default_factory=dict)
+    """What ``spec`` was made of; None stands for an optional object that was deleted."""
+    spec: Obj = field(default_factory=dict)
+    lacking: list[ObjectRow] = field(default_factory=list)
+    lacks_since_s: float = 0.0
+    has_given_up: bool = False
+
+
+class UpdatedObjects:
+    """Follows the objects that the desired Instances name. :mod:`veil.node.updates` fetches what they lack."""
+
+    def __init__(self, directory: Path, identity: Identity, projection: Projection, clock: Clock) -> None:
+        self._folder = directory / FOLDER
+        self._identity = identity
+        self._projection = projection
+        self._clock = clock
+        self._replicas: dict[ReplicaKey, _Replica] = {}
+        self._updates: dict[str, _Update | None] = {}
+        """What each file holds, as far as it was looked for."""
+        self._is_known = False
+        self.patience_s: Callable[[NamespaceId], float] = lambda namespace: 0.0
+        """Returns how long a start waits for a value."""
+
+    def applied_to(
+        self, desired: dict[ReplicaKey, DesiredInstance], bindings: Iterable[Binding]
+    ) -> dict[ReplicaKey, DesiredInstance]:
+        """Returns all desired Instances with the newest values. One that cannot be run waits for another template instead."""
+        before, self._replicas, self._is_known = self._replicas, {}, True
+        updated = dict(desired)
+        for binding in bindings:
+            instance = desired.get(binding.key)
+            if instance is None or not instance.spec or MISSING in instance.spec:
+                continue
+            replica = before.get(binding.key)
+            if replica is None or (replica.binding.leaf, replica.binding.state) != (binding.leaf, binding.state):
+                replica = _Replica(binding, _sealed_generations(binding))
+            self._replicas[binding.key] = replica
+            if replica.sealed:
+                self._follow(replica)
+                updated[binding.key] = self._updated(instance, replica)
+        return updated
+
+    def _follow(self, replica: _Replica) -> None:
+        binding, changes, lacking = replica.binding, dict[ObjectReference, _Update | None](), []
+        workload = self._projection.object(KINDS["Workload"], binding.object_id)
+        has_read = workload is not None and workload.generation >= binding.generation
+        for reference, sealed in replica.sealed.items():
+            where = KINDS[reference.kind], object_id(binding.namespace, reference.name)
+            row, update = self._projection.object(*where), self._read(self._name(*where))
+            if update is not None and update.generation > sealed:
+                changes[reference] = update
+            if row is None and reference.optional and has_read:
+                changes[reference] = None
+            is_newer = row is not None and row.template_generation > sealed
+            if row is not None and is_newer and sealed_spec_of(row) not in (b"", update and update.digest):
+                lacking.append(row)
+        if changes != replica.changes:
+            replica.changes, replica.spec = changes, _template_with(binding, changes)
+        if lacking and not replica.lacking:
+            replica.lacks_since_s, replica.has_given_up = self._clock.monotonic_s(), False
+        replica.lacking = lacking
+
+    def _updated(self, instance: DesiredInstance, replica: _Replica) -> DesiredInstance:
+        waited_s = self._clock.monotonic_s() - replica.lacks_since_s
+        waits = bool(replica.lacking) and waited_s < self.patience_s(instance.key.namespace_id)
+        if replica.lacking and not waits and not replica.has_given_up and not instance.reserved:
+            replica.has_given_up = True
+            log.info("%s keeps its last ConfigMaps and Secrets until a home node gives the present ones", instance.key.text)
+        if not replica.changes:
+            return replace(instance, awaits_objects=waits)
+        spec = replica.spec or instance.spec
+        return replace(instance, awaits_objects=waits, spec=spec, sealed_spec=instance.spec, lacks_key=not replica.spec)
+
+    def lacking(self) -> dict[ReplicaKey, list[ObjectRow]]:
+        """Returns the objects whose present values each replica lacked at the last :meth:`applied_to`."""
+        return {key: replica.lacking for key, replica in self._replicas.items() if replica.lacking}
+
+    def is_awaited(self, namespace: NamespaceId) -> bool:
+        """True if a start in the namespace would wait for a value."""
+        return any(key.namespace_id == namespace and not self._replicas[key].has_given_up for key in self.lacking())
+
+    def has(self, row: ObjectRow) -> bool:
+        update = self._read(self._name(row.kind, row.object_id))
+        return update is not None and update.digest == sealed_spec_of(row)
+
+    async def keep(self, row: ObjectRow, values: Obj) -> None:
+        """Keeps an object's values; on a full disk only in memory."""
+        name = self._name(row.kind, row.object_id)
+        update = self._updates[name] = _Update("updated-object/1", row.template_generation, sealed_spec_of(row), values)
+        try:
+            await asyncio.to_thread(replace_file, self._folder / name, seal(self._identity.peer_id, msgspec.json.encode(update)))
+        except OSError as error:
+            log.warning("a changed ConfigMap or Secret has to be fetched again after a restart: %s", error.strerror)
+
+    async def sweep(self) -> None:
+        """Forgets the values that no replica here names."""
+        named = set()
+        for replica in self._replicas.values():
+            named |= {self._name(KINDS[kind], object_id(replica.binding.namespace, name)) for kind, name, _ in replica.sealed}
+        self._updates = {name: update for name, update in self._updates.items() if name in named}
+        for path in self._folder.glob("[0-9]*") if self._is_known else ():
+            if path.name not in named:
+                path.unlink(missing_ok=True)
+
+    def _name(self, kind: int, of: ObjectId) -> str:
+        """The next owner of a namespace's name has other files."""
+        return f"{kind}-{(of + self._projection.life(of).name).hex()}"
+
+    def _read(self, name: str) -> _Update | None:
+        if name not in self._updates:
+            try:
+                self._updates[name] = msgspec.json.decode(self._identity.open((self._folder / name).read_bytes()), type=_Update)
+            except (OSError, VeilError, msgspec.DecodeError):  # it is fetched again
+                self._updates[name] = None
+        return self._updates[name]
+
+
+def sealed_spec_of(row: ObjectRow) -> bytes:
+    """Returns the digest of an object's sealed spec; empty without one."""
+    envelope = envelope_of(row) if row.envelope else None
+    return envelope.template if envelope is not None else b""
+
+
+def _sealed_generations(binding: Binding) -> dict[ObjectReference, int]:
+    spec = decode(binding.template, Body, max_bytes=BODY_MAX_BYTES).spec
+    try:
+        named = (reference for reference in changeable(spec["template"]) if isinstance(reference.name, str))
+        return {reference: sealed_generation(spec.get("objects") or {}, reference) for reference in named}
+    except (KeyError, TypeError, ValueError, AttributeError, OverflowError):  # only its author's node has validated it
+        return {}
+
+
+def _template_with(binding: Binding, changes: dict[ObjectReference, _Update | None]) -> Obj:
+    spec = decode(binding.template, Body, max_bytes=BODY_MAX_BYTES).spec
+    objects = spec.get("objects") or {}
+    for reference, update in changes.items():
+        objects.setdefault(reference.kind, {})[reference.name] = update.values if update is not None else {}
+    return template_of(binding, lambda _: Body(spec={**spec, "objects": objects}))

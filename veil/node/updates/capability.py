@@ -1,0 +1,42 @@
+"""Adds the way of changed ConfigMaps and Secrets to the node."""
+
+from collections.abc import Mapping
+from functools import partial
+
+from veil.mesh.ports import Handler
+from veil.node.homes.committee import CommitteeLink, standing_in
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.updates.fetching import UpdateFetcher
+from veil.node.updates.giving import KeyGiver
+from veil.node.updates.keeper import DepositKeeper
+from veil.wire.peers.updates import OBJECT_KEYS
+
+FETCH_S, DEPOSITS_S, DEPOSITS_REST_S, SWEEP_S = 1.0, 30.0, 1.0, 60.0
+
+
+class UpdatesCapability(Capability):
+    """Plays the three roles: home node, committee member and holder."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._updated, self._keeper = node.work.updated_objects, DepositKeeper(node)
+        self._handlers = dict(self._keeper.handlers)
+        link = CommitteeLink(node.state.mesh, partial(standing_in, node.work.placement.local), self._handlers)
+        self._giver, self._fetcher = KeyGiver(node, link), UpdateFetcher(node, link)
+        self._handlers[OBJECT_KEYS] = self._giver.serve
+        self._updated.patience_s = self._fetcher.patience_s
+
+    def loops(self) -> list[Periodic]:
+        deposits, kinds = self._giver.sync_deposits, ("ConfigMap", "Secret")
+        return [
+            Periodic("changed objects", self._fetcher.sync, FETCH_S),
+            Periodic("deposits of keys", deposits, DEPOSITS_S, rest_s=DEPOSITS_REST_S, needs_chain=True, woken_by_kinds=kinds),
+            Periodic("kept keys", self._keeper.sweep, SWEEP_S, needs_chain=True),
+            Periodic("kept objects", self._updated.sweep, SWEEP_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return self._handlers
+
+    async def close(self) -> None:
+        await self._fetcher.close()

@@ -1,0 +1,128 @@
+"""A holder fetches the values that its replicas lack: it asks each home node for the keys, and then the committee."""
+
+import asyncio
+import logging
+from collections.abc import Collection
+from contextlib import suppress
+from itertools import combinations
+
+from nacl.exceptions import CryptoError
+from nacl.secret import SecretBox
+
+from veil.errors import VeilError
+from veil.fhe.sharing import join_secret
+from veil.manifest.references import values_of
+from veil.node.homes.committee import CommitteeLink, alive_among
+from veil.node.parts.capability import CoreParts
+from veil.node.parts.circles import Duty
+from veil.placement.log.leaves import key_of
+from veil.store.envelopes import envelope_of
+from veil.store.rows import ObjectRow
+from veil.types import NamespaceId, PeerId, Secret
+from veil.wire import compatibility
+from veil.wire.codec import decode, encode
+from veil.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.wire.placement.rounds import Renew
+from veil.wire.sealed import unpad
+
+log = logging.getLogger(__name__)
+
+HOME_PATIENCE_S, COMMITTEE_PATIENCE_S = 60.0, 30.0
+"""How long a start waits for a value: a home node may be restarting, and a member may still hear the last holder."""
+
+IN_VAIN_S = 15.0
+"""How long the pause between two tries is after that."""
+
+
+class UpdateFetcher:
+    """Has one task for each namespace that lacks a value, so that a slow home node delays no other tenant."""
+
+    def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
+        self._node, self._state, self._updated, self._link = node, node.state, node.work.updated_objects, link
+        self._tasks: dict[NamespaceId, asyncio.Task[None]] = {}
+
+    def patience_s(self, namespace: NamespaceId) -> float:
+        """Returns how long a start waits for a value; not at all if no node could give it."""
+        if self._homes(namespace):
+            return HOME_PATIENCE_S
+        return COMMITTEE_PATIENCE_S if self._link.committee() is not None else 0.0
+
+    async def sync(self) -> None:
+        """Starts the tasks that are missing. Level-triggered."""
+        for namespace in [namespace for namespace, task in self._tasks.items() if task.done()]:
+            self._tasks.pop(namespace).result()
+        for namespace in {key.namespace_id for key in self._updated.lacking()} - self._tasks.keys():
+            self._tasks[namespace] = asyncio.create_task(self._fetch_all(namespace), name="changed objects")
+
+    async def close(self) -> None:
+        for task in self._tasks.values():
+            task.cancel()
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def _homes(self, namespace: NamespaceId) -> list[PeerId]:
+        homes = self._state.view.access.homes(namespace)
+        return [home for home in homes if self._state.acting.among([home], compatibility.OBJECT_UPDATES)]
+
+    async def _fetch_all(self, namespace: NamespaceId) -> None:
+        lacking = {key: rows for key, rows in self._updated.lacking().items() if key.namespace_id == namespace}
+        for record in self._node.work.placement.records_of(namespace):
+            if isinstance(record.report, Renew) and record.report.status.phase not in ("Succeeded", "Failed"):
+                await self._fetch(
+                    namespace, encode(ObjectKeysQuestion(record)), lacking.get(key_of(record.report.bound.leaf), [])
+                )
+        if not self._updated.is_awaited(namespace) and not all(
+            self._updated.has(row) for rows in lacking.values() for row in rows
+        ):
+            await asyncio.sleep(IN_VAIN_S)
+
+    async def _fetch(self, namespace: NamespaceId, question: bytes, rows: list[ObjectRow]) -> None:
+        for home in (*self._homes(namespace), None):
+            if not (rows := [row for row in rows if not self._updated.has(row)]):
+                return
+            keys = dict((await self._ask_home(home, question) if home else await self._ask_committee(question)).keys)
+            for row in rows:
+                await self._open(row, keys)
+
+    async def _open(self, row: ObjectRow, keys: dict[bytes, bytes]) -> None:
+        envelope = envelope_of(row)
+        if envelope is None or envelope.template not in keys:
+            return
+        try:
+            body = await self._state.contents.template_by(envelope, Secret(keys[envelope.template]))
+            await self._updated.keep(row, values_of(envelope.kind, body.spec["template"]))
+        except (VeilError, KeyError, TypeError, ValueError, AttributeError) as error:
+            log.debug("a changed object cannot be opened: %s", type(error).__name__)
+        else:
+            self._node.circles.wake(Duty.AGENT)
+
+    async def _ask_home(self, home: PeerId, question: bytes) -> ObjectKeys:
+        try:
+            return decode(await self._link.ask(home, OBJECT_KEYS, question), ObjectKeys)
+        except VeilError as error:
+            log.debug("a home node gives no keys to changed objects: %s", error.message)
+            return ObjectKeys()
+
+    async def _ask_committee(self, question: bytes) -> ObjectKeys:
+        if (committee := self._link.committee()) is None:
+            return ObjectKeys()
+        members = alive_among(self._link.mesh, committee.members)
+        deposits = await asyncio.gather(*(self._ask_member(member, question) for member in members))
+        return open_deposits(list(filter(None, deposits)), committee.threshold)
+
+    async def _ask_member(self, member: PeerId, question: bytes) -> KeysDeposit | None:
+        try:
+            answer = await self._link.ask(member, STANDBY_KEYS, question)
+            return decode(answer, KeysDeposit) if answer else None
+        except VeilError as error:
+            log.debug("a member gives no share for changed objects: %s", error.message)
+            return None
+
+
+def open_deposits(deposits: Collection[KeysDeposit], threshold: int) -> ObjectKeys:
+    """Returns the keys in a box that ``threshold`` members have; none without one."""
+    for box in {deposit.box for deposit in deposits}:
+        for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
+            with suppress(VeilError, CryptoError):  # a false share: other members may have true ones
+                key = join_secret({deposit.number: deposit.share for deposit in chosen})
+                return decode(unpad(SecretBox(key).decrypt(box)), ObjectKeys)
+    return ObjectKeys()

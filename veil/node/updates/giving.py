@@ -1,0 +1,134 @@
+"""A home node gives a holder the keys to what its template names, and leaves them with the committee for when it is off."""
+
+import asyncio
+import logging
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from nacl.secret import SecretBox
+
+from veil.errors import VeilError
+from veil.fhe.sharing import split_secret
+from veil.manifest.ending import WorkOutcome
+from veil.manifest.references import Objects, changeable, sealed_generation
+from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
+from veil.node.homes.deposits import REPEAT_S
+from veil.node.parts.capability import CoreParts
+from veil.objects import revisions
+from veil.placement.holder import Holder
+from veil.placement.log.leaves import key_of
+from veil.placement.rules.eligibility import Anchored, anchored
+from veil.store.envelopes import envelope_of
+from veil.types import Digest, Obj, ObjectId, PeerId, namespace_of
+from veil.wire import compatibility
+from veil.wire.codec import decode, encode
+from veil.wire.objects import KINDS, object_id
+from veil.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.wire.placement.rounds import Renew
+from veil.wire.sealed import new_content_key, pad
+
+log = logging.getLogger(__name__)
+
+_MALFORMED = (KeyError, TypeError, ValueError, AttributeError, OverflowError)
+"""Another member's node may have written any template."""
+
+
+@dataclass(slots=True)
+class _Deposited:
+    made_of: tuple[int, ObjectKeys, ShareHolders]
+    deposits: dict[PeerId, bytes]
+    delivered: dict[PeerId, tuple[int, float]] = field(default_factory=dict)
+    """Which incarnation of each member has taken its deposit, and when."""
+
+
+class KeyGiver:
+    """Reads a replica's template on this node: what a holder says of it counts for nothing."""
+
+    def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
+        self._state, self._peer, self._clock, self._link = node.state, node.base.identity.peer_id, node.base.clock, link
+        self._deposited: dict[ObjectId, _Deposited] = {}
+
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers an ObjectKeysQuestion; with no keys unless the sender holds a replica that is wanted and has not ended."""
+        report, state, keys = decode(payload, ObjectKeysQuestion).record.report, self._state, ObjectKeys()
+        if not isinstance(report, Renew) or not state.follower.caught_up:
+            return encode(keys)
+        key = key_of(report.bound.leaf)
+        workload = anchored(state.view, key.object_id)
+        if workload is not None and self._peer in state.view.homes(key.object_id) and not _has_ended(workload):
+            place = state.reports.holders.still_wanted(key.object_id, workload.generation, workload.envelope.replicas).get(key)
+            if place is not None and place[0].peer == sender and place[1].phase not in ("Succeeded", "Failed"):
+                with suppress(*_MALFORMED):
+                    keys = await self._keys_for(place[0], workload)
+        return encode(keys)
+
+    async def _keys_for(self, holder: Holder, workload: Anchored) -> ObjectKeys:
+        namespace, name = workload.envelope.namespace, workload.envelope.name
+        revision = self._state.store.find(revisions.KIND, namespace, f"{name}-{holder.key.generation}")
+        return await self._keys(namespace, revision["spec"]["workload"]["spec"]["template"], {}) if revision else ObjectKeys()
+
+    async def _keys(self, namespace: str, template: Obj, sealed: Objects) -> ObjectKeys:
+        """Returns the keys to the objects that ``template`` names, and that are newer than the ``sealed`` ones."""
+        keys = []
+        for reference in changeable(template)[:KEYS_MAX]:
+            row = self._state.projection.object(KINDS[reference.kind], object_id(namespace, reference.name))
+            envelope = envelope_of(row) if row and row.template_generation > sealed_generation(sealed, reference) else None
+            if envelope is not None and envelope.template:
+                with suppress(VeilError):  # the reader reports a part that is missing or false
+                    if key := await self._state.contents.key(envelope, Digest(envelope.template)):
+                        keys.append((envelope.template, key.reveal()))
+        return ObjectKeys(tuple(keys))
+
+    async def sync_deposits(self) -> None:
+        """Sends each member the deposits that it lacks. Level-triggered."""
+        if (committee := self._link.committee()) is None:
+            return
+        deposited = {}
+        for workload in self._workloads():
+            with suppress(VeilError, *_MALFORMED):
+                body = await self._state.contents.template(workload.envelope)
+                spec = body.spec if body is not None else {}
+                keys = await self._keys(workload.envelope.namespace, spec.get("template") or {}, spec.get("objects") or {})
+                before, made_of = self._deposited.get(workload.object_id), (workload.generation, keys, committee)
+                if before is not None and before.made_of == made_of:
+                    deposited[workload.object_id] = before
+                elif keys.keys:
+                    deposited[workload.object_id] = _Deposited(made_of, _deposits(workload, keys, committee))
+        self._deposited = deposited
+        await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
+
+    def _workloads(self) -> list[Anchored]:
+        """Returns the unfinished workloads of the namespaces that have such objects, and for which this node acts."""
+        state = self._state
+        namespaces = {
+            namespace_of(row.object_id) for kind in ("ConfigMap", "Secret") for row in state.projection.objects(KINDS[kind])
+        }
+        ours = {namespace for namespace in namespaces if state.acting.of(namespace, compatibility.OBJECT_UPDATES) == self._peer}
+        rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
+        return [workload for row in rows if (workload := anchored(state.view, row.object_id)) and not _has_ended(workload)]
+
+    async def _deliver(self, member: PeerId, incarnation: int) -> None:
+        for deposited in self._deposited.values():
+            taken_by, taken_s = deposited.delivered.get(member, (None, 0.0))
+            if taken_by == incarnation and self._clock.monotonic_s() - taken_s < REPEAT_S:
+                continue
+            try:
+                await self._link.ask(member, KEYS_DEPOSIT, deposited.deposits[member])
+            except VeilError as error:
+                log.debug("a member has not taken the keys of changed objects: %s", error.message)
+                return  # a silent one must not hold up the next change
+            deposited.delivered[member] = incarnation, self._clock.monotonic_s()
+
+
+def _has_ended(workload: Anchored) -> bool:
+    ended = workload.envelope.steering.ended
+    return ended is not None and WorkOutcome(*ended).covers(workload.generation, workload.envelope.replicas)
+
+
+def _deposits(workload: Anchored, keys: ObjectKeys, committee: ShareHolders) -> dict[PeerId, bytes]:
+    key = new_content_key().reveal()
+    box, shares = bytes(SecretBox(key).encrypt(pad(encode(keys)))), split_secret(key, len(committee.members), committee.threshold)
+    deposits = {}
+    for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
+        deposits[member] = encode(KeysDeposit(workload.object_id, workload.generation, box, number, share))
+    return deposits

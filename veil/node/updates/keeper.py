@@ -1,0 +1,74 @@
+"""A committee member keeps a share for each template whose objects have changed, and gives it out while no home node is alive.
+
+Otherwise a replica that moves during an outage would start with the values of its template's day.
+"""
+
+import asyncio
+from pathlib import Path
+
+from veil.durable import replace_file
+from veil.errors import Forbidden, Unavailable
+from veil.mesh.ports import Handler
+from veil.node.homes.committee import alive_among
+from veil.node.parts.capability import CoreParts
+from veil.placement.rules.eligibility import Anchored, anchored
+from veil.types import ObjectId, PeerId
+from veil.wire.codec import decode
+from veil.wire.objects import KINDS
+from veil.wire.peers.updates import KEYS_DEPOSIT, STANDBY_KEYS, KeysDeposit, ObjectKeysQuestion
+from veil.wire.placement.rounds import Renew
+
+FOLDER = "standby-keys"
+
+
+class DepositKeeper:
+    """Serves home nodes and holders. Its own gate decides who is a holder."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._state, self._placement, self._folder = node.state, node.work.placement, node.base.settings.directory / FOLDER
+        self._writing = asyncio.Lock()
+        self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._take, STANDBY_KEYS: self._answer}
+
+    async def sweep(self) -> None:
+        """Forgets the deposits of templates that are gone. The projection must have caught up."""
+        async with self._writing:
+            if stored := set(self._folder.glob("*")):
+                workloads = (
+                    anchored(self._state.view, row.object_id) for row in self._state.projection.objects(KINDS["Workload"])
+                )
+                for path in stored - set(map(self._path, filter(None, workloads))):
+                    path.unlink()
+
+    def _path(self, workload: Anchored) -> Path:
+        return self._folder / f"{(workload.object_id + self._state.view.life(workload.object_id)).hex()}-{workload.generation}"
+
+    async def _take(self, sender: PeerId, payload: bytes) -> bytes:
+        deposit = decode(payload, KeysDeposit)
+        workload = anchored(self._state.view, ObjectId(deposit.workload))
+        if (
+            workload is None
+            or workload.generation != deposit.generation
+            or sender not in self._state.view.homes(workload.object_id)
+        ):
+            raise Forbidden("only a home node leaves keys, and only for a present template")
+        try:
+            async with self._writing:
+                await asyncio.to_thread(replace_file, self._path(workload), payload)
+        except OSError as error:
+            raise Unavailable(f"this node cannot store the keys: {error.strerror}") from error
+        return b""
+
+    async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
+        record, view = decode(payload, ObjectKeysQuestion).record, self._state.view
+        if not isinstance(record.report, Renew):
+            return b""
+        leaf = record.report.bound.leaf
+        workload = anchored(view, ObjectId(leaf.object_id))
+        if workload is None or workload.generation != leaf.generation or leaf.replica >= workload.envelope.replicas:
+            return b""
+        if alive_among(self._state.mesh, view.homes(workload.object_id)) or not self._placement.hears_no_rival(leaf):
+            return b""
+        try:
+            return self._path(workload).read_bytes() if self._placement.admit(sender, record) else b""
+        except FileNotFoundError:
+            return b""

@@ -1,0 +1,37 @@
+"""A holder gets the keys to changed ConfigMaps and Secrets from a home node, or while all are off from the committee."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.wire.codec import Message
+from veil.wire.peers.status import StatusRecord
+from veil.wire.scalars import Bytes32, UInt
+
+OBJECT_KEYS = "object-keys/1"
+KEYS_DEPOSIT = "keys-deposit/1"
+STANDBY_KEYS = "standby-keys/1"
+
+KEYS_MAX = 1024
+
+
+class ObjectKeysQuestion(Message, frozen=True, tag="veil/object-keys-question.1"):
+    """Asks for the keys to what a replica's template names. The record proves that the sender holds it."""
+
+    record: StatusRecord
+
+
+class ObjectKeys(Message, frozen=True, tag="veil/object-keys.1"):
+    """Pairs the digests of sealed specs with their keys."""
+
+    keys: Annotated[tuple[tuple[Bytes32, Bytes32], ...], Meta(max_length=KEYS_MAX)] = ()
+
+
+class KeysDeposit(Message, frozen=True, tag="veil/keys-deposit.1"):
+    """Holds the ObjectKeys of one template in a box, and one member's share of the box's key."""
+
+    workload: Bytes32
+    generation: UInt
+    box: Annotated[bytes, Meta(max_length=80 * KEYS_MAX)]
+    number: UInt
+    share: Annotated[bytes, Meta(max_length=128)]
