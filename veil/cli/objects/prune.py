@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from veil.client.blocking import BlockingClient
-from veil.client.kinds import ROLES, Obj, Resource, of_object
+from veil.client.kinds import DISRUPTION_BUDGETS, ROLES, Obj, Resource, of_object
 from veil.errors import Forbidden, NotFound
 from veil.manifest.schemas import ANCHORED_KINDS, API_VERSION, identity_of
 
@@ -36,6 +36,6 @@ def _listed(client: BlockingClient, resource: Resource, namespace: str, labels: 
     except NotFound:
         return []
     except Forbidden:
-        if resource not in ROLES:
+        if resource not in (*ROLES, DISRUPTION_BUDGETS):  # a role from before 0.9.0 names no budgets of ours
             raise
         return []
