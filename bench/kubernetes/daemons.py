@@ -57,8 +57,8 @@ def start_controllers(control: KubernetesMachine, directory: Path) -> None:
     }
     control.start("kube-controller-manager", *_flags(_as_user("controllers") | options))
     control.start("kube-scheduler", *_flags(_as_user("scheduler")))
-    plugin = f"kubernetes cluster.local {{\n  kubeconfig {directory / 'dns.conf'}\n }}"
-    (directory / "Corefile").write_text(f"cluster.local:53 {{\n bind {control.wire.address}\n {plugin}\n}}\n")
+    plugin = f"kubernetes cluster.local in-addr.arpa {{\n  pods insecure\n  kubeconfig {directory / 'dns.conf'}\n }}"
+    (directory / "Corefile").write_text(f"cluster.local:53 in-addr.arpa:53 {{\n bind {control.wire.address}\n {plugin}\n}}\n")
     control.start("coredns", "-conf", "Corefile")
 
 

@@ -24,7 +24,7 @@ POOL = {"slot": {"cpu": "250m", "memory": "1Gi"}, "maxSlots": 1}
 """A host with two cores then has room for the largest Pod, which needs 1250m."""
 
 AT_ONCE = 4
-WAITING = re.compile(r"\*not\* be restarted|monotonically|never be ready|\[Slow\]|Ephemeral Containers|KubeletManagedEtcHosts")
+WAITING = re.compile(r"\*not\* be restarted|monotonically|never be ready|\[Slow\]|KubeletManagedEtcHosts")
 """These tests wait for minutes. They all begin at once, beside the others."""
 
 

@@ -27,6 +27,7 @@ from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.types import LogOptions, Obj, SystemClock
+from veil.wire.compatibility import ReleaseFeature
 
 
 class FakeWriter:
@@ -34,6 +35,7 @@ class FakeWriter:
 
     def __init__(self, on_deleted: Callable[[Obj], object] | None = None) -> None:
         self.faults: list[VeilError] = []
+        self.lacking: set[ReleaseFeature] = set()
         self.applied: list[Obj] = []
         self.deleted: list[Obj] = []
         self.cordoned: list[tuple[str, bool]] = []
@@ -42,6 +44,9 @@ class FakeWriter:
         self.hold.set()
         self._on_deleted = on_deleted
         self._generations: dict[tuple[str, str, str], int] = {}
+
+    def has(self, feature: ReleaseFeature) -> bool:
+        return feature not in self.lacking
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Memory has room for every object."""
@@ -126,6 +131,7 @@ class FakeExecs:
 
     def __init__(self) -> None:
         self.opened: list[tuple[str, str, tuple[str, ...], bool, FakeSession]] = []
+        self.ephemeral: list[Obj] = []
         self.users: list[str] = []
         self.restarted: list[tuple[str, int | None, FakeSession]] = []
         self.faults: list[VeilError] = []
@@ -146,6 +152,12 @@ class FakeExecs:
         session = FakeSession()
         self.restarted.append((instance["metadata"]["name"], grace_s, session))
         return session
+
+    async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
+        self.ephemeral.append(container)
+
+    async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
+        return await self.open_exec(instance, container=container, command=["cat"], tty=False, user=user)
 
     async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
         return await self.open_exec(instance, container="", command=[f"port {port}"], tty=False, user=user)

@@ -136,7 +136,7 @@ REST = (
     _integration("chain", workers=_several(3), slow=_SLOW_CHAIN),
     _integration("fhe", workers=_several(2, "loadfile"), slow=_SLOW_FHE),
     _integration("api", _CLIENTS),
-    _integration("agent", workers=_several(3), slow=("test_kill_orders.py", "test_soak.py")),
+    _integration("agent", workers=_several(3), slow=("test_containerd_sharing.py", "test_kill_orders.py", "test_soak.py")),
     _integration("cli", workers=_several(2), slow=("test_how_to_govern_together.py",)),
     _integration("mesh", workers=_several(2), slow=("test_floods.py", "test_nat.py")),
     _integration("gitops", _KUSTOMIZE, _CLIENTS, _SOPS, workers=_several(3), slow=_SLOW_GITOPS),

@@ -41,7 +41,7 @@ _SHOWN = {
     GROUP: "instances instances/log namespaces workloads/rounds",
 }
 _FOR_EDITORS = {
-    "": "secrets pods/attach pods/exec pods/portforward pods/restart pods/uplink",
+    "": "secrets pods/attach pods/ephemeralcontainers pods/exec pods/portforward pods/restart pods/uplink",
     GROUP: "secrets instances/attach instances/exec instances/portforward instances/restart instances/uplink gitsources/preview "
     "persistentvolumeclaims/restore persistentvolumeclaims/undelete",
 }

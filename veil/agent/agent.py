@@ -128,15 +128,6 @@ class Agent:
         self._troubles = Troubles(clock)
         restart_requests = RestartRequests()
         self.warnings = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)
-        self.sessions = InstanceSessions(
-            runtime,
-            self._assignments,
-            logs=self._logs,
-            kept_logs=self.kept_logs,
-            restart_requests=restart_requests,
-            wake=self._queue.add,
-            datasets=setup.datasets,
-        )
         self._evictions = Evictions(
             runtime,
             clock,
@@ -167,6 +158,16 @@ class Agent:
             evictions=self._evictions,
             plans=plans,
             prober=self._prober,
+        )
+        self.sessions = InstanceSessions(
+            runtime,
+            self._assignments,
+            logs=self._logs,
+            kept_logs=self.kept_logs,
+            restart_requests=restart_requests,
+            ephemeral=self._reconciler.ephemeral,
+            wake=self._queue.add,
+            datasets=setup.datasets,
         )
         self._tasks: list[asyncio.Task[None]] = []
 

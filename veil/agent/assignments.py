@@ -1,17 +1,19 @@
 """Keeps which Instances are to run on this node, with the plan and the last status of each."""
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 
 from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.plan.ephemeral import plan_ephemeral
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings
+from veil.agent.plan.spec import InstancePlan, LogPaths, Planned, Surroundings, plan_instance
 from veil.agent.plan.updates import plan_with_updates
 from veil.agent.status import in_full, same, without_names
 from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
-from veil.types import Figures, ReplicaKey
+from veil.types import Figures, Obj, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
@@ -108,6 +110,8 @@ class Plans:
         self._classes = classes
         self._share = share
         self._made: dict[ReplicaKey, tuple[DesiredInstance, InstancePlan]] = {}
+        self.ephemeral: dict[ReplicaKey, dict[str, Planned]] = {}
+        """The ephemeral containers that wait or run, by name."""
 
     def of(self, desired: DesiredInstance) -> InstancePlan:
         """Returns the Instance's plan. Raises InvalidInput for a template that cannot be run."""
@@ -117,15 +121,26 @@ class Plans:
         return made[1]
 
     def made(self) -> dict[ReplicaKey, InstancePlan]:
-        """Returns the present plans, by Instance."""
-        return {key: plan for key, (_, plan) in self._made.items()}
+        """Returns the present plans, by Instance, with their ephemeral containers."""
+        return {key: self.with_ephemeral(key, plan) for key, (_, plan) in self._made.items()}
+
+    def with_ephemeral(self, key: ReplicaKey, plan: InstancePlan) -> InstancePlan:
+        """Returns ``plan`` for those who measure or judge all that runs."""
+        return replace(plan, inits=(*plan.inits, *added.values())) if (added := self.ephemeral.get(key)) else plan
+
+    def of_ephemeral(self, desired: DesiredInstance, container: Obj) -> Planned:
+        """Raises InvalidInput."""
+        return plan_ephemeral(desired, container, lambda changed: plan_instance(changed, self._surroundings(desired)))
 
     def forget(self, key: ReplicaKey) -> None:
         self._made.pop(key, None)
 
     def _make(self, desired: DesiredInstance) -> InstancePlan:
+        return plan_with_updates(desired, self._surroundings(desired))
+
+    def _surroundings(self, desired: DesiredInstance) -> Surroundings:
         instance = desired.key.text
-        surroundings = Surroundings(
+        return Surroundings(
             node=self._node,
             log_paths=self._log_paths,
             volumes_home=self._volumes.home(instance),
@@ -136,4 +151,3 @@ class Plans:
             nfs=self._volumes.nfs.find,
             share=None if desired.own else self._share(),
         )
-        return plan_with_updates(desired, surroundings)

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Set
 from itertools import groupby
 
 from veil.agent.grace import Grace
-from veil.agent.plan.keys import grace_of, owner_of, sidecar_of
+from veil.agent.plan.keys import LABEL_CONTAINER, PAUSE, grace_of, is_added, owner_of, sidecar_of
 from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan
 from veil.agent.probing.before_stop import LEAST_S, BeforeStop
 from veil.agent.probing.probe_calls import ProbeCalls
@@ -154,9 +154,13 @@ class Containers:
 
         def left_s(container: Container) -> float:
             asked_s = grace_of(container.labels, GRACE_DEFAULT_S) if grace_s is None else grace_s
+            if is_added(container.labels):  # a shell ignores SIGTERM
+                return 0.0
             return max(min(LEAST_S, asked_s), asked_s - (loop.time() - began_s))
 
         def turn(container: Container) -> int:
+            if container.labels.get(LABEL_CONTAINER) == PAUSE:  # its end kills the others
+                return 0
             return -sidecar_of(container.labels) or -CONTAINERS_MAX
 
         for _, group in groupby(sorted(those, key=turn), key=turn):

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from veil.agent.backoff import History, Trouble, due_s
-from veil.agent.plan.keys import LABEL_SPEC, LABEL_VALUES, grace_of
+from veil.agent.plan.keys import LABEL_SPEC, LABEL_VALUES, grace_of, is_added
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan, Planned, RestartPolicy
 from veil.manifest.job_policies import Says, forgives_nodes, verdict
@@ -72,13 +72,15 @@ def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation)
     histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
     there = {container.id: container for container in actual}
     sidecars_last = (*(one for one in plan.everything if not one.sidecar), *reversed(plan.sidecars))
+    last = [Action(verb=Verb.STOP, id=added.id) for added in actual if is_added(added.labels) and is_running(added)]
     if is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s):
-        return Decision(actions=tuple(_stop(one, plan.grace_s) for one in sidecars_last if is_running(there.get(one.spec.id))))
+        left = [one for one in sidecars_last if is_running(there.get(one.spec.id))]
+        return Decision(actions=(*(_stop(one, plan.grace_s) for one in left), *last))
     known = {planned.spec.id for planned in plan.everything}
-    actions = [_remove(container) for container in actual if container.id not in known]
+    actions = [_remove(container) for container in actual if container.id not in known and not is_added(container.labels)]
     if has_ended(plan, there, histories, healths):
         left = [one for one in sidecars_last if one.sidecar and is_running(there.get(one.spec.id))]
-        return Decision(actions=(*actions, *(_stop(one, plan.grace_s) for one in left)))
+        return Decision(actions=(*actions, *(_stop(one, plan.grace_s) for one in left), *last))
     end_s = began_s + plan.deadline_s if plan.deadline_s else 0.0
     wakes = [end_s] if end_s > now_s else []
     is_held = False  # until one before has done what it does at its start

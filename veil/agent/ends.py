@@ -62,7 +62,7 @@ def container_reports(
             restarts=max(0, history.count),
             started_s=int(container.started_s) if container is not None and is_running(container) else 0,
             is_over=final(plan, planned, container, history, health),
-            last_end=_reported(history.end, _last_words(plan, planned, history)) if history.end.reason else None,
+            last_end=reported_end(history.end, _last_words(plan, planned, history)) if history.end.reason else None,
             has_started=health.started,
             is_ready=health.ready,
             address=int(IPv4Address(address or 0)),
@@ -80,7 +80,7 @@ def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes
     return last_words.read(own, share) or (last_words.quoted(logs)[-share:] if quotes else b"")
 
 
-def _reported(end: RunEnd, words: bytes) -> ContainerEnd:
+def reported_end(end: RunEnd, words: bytes) -> ContainerEnd:
     return ContainerEnd(
         reason=end.reason, exit_code=end.exit_code, started_s=int(end.started_s), finished_s=int(end.finished_s), last_words=words
     )

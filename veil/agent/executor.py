@@ -13,14 +13,16 @@ from typing import Protocol
 from veil.agent.backoff import History, first_start, history_in, restarted
 from veil.agent.containers import Containers
 from veil.agent.dataset_guard import DatasetGuard
-from veil.agent.decisions import Action, Decision, Verb, before_start
+from veil.agent.decisions import Action, Decision, Verb, before_start, is_running
 from veil.agent.logs.container_logs import Logs
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.image_pulls import ImagePulls, ImageRequest, ImageState, image_request
 from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.pause import pause_for
 from veil.agent.plan import addresses
 from veil.agent.plan.addresses import LOOPBACK, Addresses
+from veil.agent.plan.keys import PAUSE, container_id
 from veil.agent.plan.network_spec import Network
 from veil.agent.plan.runtime_classes import not_offered
 from veil.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan, Planned
@@ -41,7 +43,7 @@ from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, 
 from veil.manifest.job_policies import forgives_nodes
 from veil.outbound.routes import ROUTES, own_address
 from veil.runtime.images.reference import parse_reference
-from veil.runtime.ports import ContainerSpec, Runtime
+from veil.runtime.ports import ContainerSpec, JoiningRuntime, Runtime
 from veil.slots import NamespaceSlots
 from veil.store.journal import RestartRow
 from veil.types import Clock, ReplicaKey
@@ -134,7 +136,7 @@ class Executor:
         """
         actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         decision = before_start(plan, actual, self._clock.now_s())
-        if plan.network is not None:
+        if plan.network is not None or plan.containers[0].spec.processes_of:
             for planned in plan.everything:
                 self._images.ensure(self._image(key, plan, planned), key)
             decision = Decision(actions=tuple(action for action in decision.actions if action.verb is Verb.REMOVE))
@@ -182,18 +184,35 @@ class Executor:
             self._prepare_logs(key, planned.name)
             if (folder := self._volumes.guest_folder(key.text)) is not None:
                 planned = replace(planned, spec=replace(planned.spec, layer=folder.layer(planned.name)))
+            await self._provide_pause(key, planned.spec)
             return await self._make(key, planned)
         if not await self._images.may_start(image, key, action.id):
             return self._wait_for_image(key, planned, image)
         if plan.datasets and not await self._datasets_allow(key, plan, planned.name, starting=planned):
             return False
         self._prepare_logs(key, planned.name)  # the sweep of an Instance that went may have met the one that came back
+        await self._provide_pause(key, planned.spec)
         await self._put_log_aside(key, action)
         self._remember_start(key, action)
         async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
             await self._containers.start(action.id)
         self._troubles.over(key, planned.name)
         return True
+
+    async def _provide_pause(self, key: ReplicaKey, joining: ContainerSpec) -> None:
+        """Starts the container that holds the Instance's process namespace, if ``joining`` needs it and it does not run."""
+        if joining.processes_of != (id := container_id(key, PAUSE)):
+            return
+        if not isinstance(self._runtime, JoiningRuntime):
+            raise ContainerFailed("this node's runtime lacks shareProcessNamespace", hint="run it on a node with containerd")
+        pause = next((container for container in await self._containers.of(key, [id]) if container.id == id), None)
+        if pause is None:
+            folder = self._volumes.guest_folder(key.text)
+            places = (folder.container(PAUSE), folder.layer(PAUSE)) if folder else (self._volumes.home(key.text), None)
+            await self._create(key, await asyncio.to_thread(pause_for, joining, *places))
+        if not is_running(pause):
+            async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
+                await self._containers.start(id)
 
     async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
         """True if the container may have, and has, what it needs beside its image and its network."""
@@ -218,6 +237,8 @@ class Executor:
         except NotFound as error:
             self._troubles.refused(key, container, VOLUME_UNAVAILABLE, error)
             return False
+        if plan.containers[0].spec.shares_in is not None:
+            self._volumes.home(key.text).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         if plan.hosts is not None:
             self._volumes.write_hosts(plan.hosts)
         return not plan.volumes or await self._volumes_ready(key, plan, container)

@@ -7,7 +7,7 @@ from veil.agent.grace import Grace
 from veil.agent.machine.use import Used
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.ports import ExecSession
-from veil.types import LogOptions, ObjectId, ReplicaKey
+from veil.types import LogOptions, Obj, ObjectId, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 
@@ -21,6 +21,14 @@ class SessionSource(Protocol):
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
         """Starts a command in a container. Raises InvalidInput, ContainerFailed."""
+        ...
+
+    async def add_ephemeral(self, key: ReplicaKey, container: Obj) -> None:
+        """Adds an ephemeral container. Raises InvalidInput, Forbidden, Conflict, AlreadyExists, LimitExceeded."""
+        ...
+
+    async def attach(self, key: ReplicaKey, container: str) -> ExecSession:
+        """Returns a session with an ephemeral container's program. Raises InvalidInput, Forbidden, ContainerFailed."""
         ...
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:

@@ -14,9 +14,10 @@ from veil.agent.assignments import Assignments, Plans
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
 from veil.agent.ends import as_remembered, container_reports, last_end
+from veil.agent.ephemeral import EphemeralContainers
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
-from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.keys import DesiredInstance, is_added
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.references import MISSING
 from veil.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan
@@ -88,6 +89,7 @@ class InstanceReconciler:
         self._evictions = evictions
         self._plans = plans
         self._prober = prober
+        self.ephemeral = EphemeralContainers(parts, assignments, plans, executor)
         self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
@@ -105,7 +107,7 @@ class InstanceReconciler:
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
             plan = self._datasets.limited(plan)
-            await self._hold_to_rules(self._datasets, desired.key, plan)
+            await self._hold_to_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
@@ -123,6 +125,7 @@ class InstanceReconciler:
             return None
         if not (desired.starts and desired.has_claims) and await self._waits(desired, plan):
             return None
+        await self.ephemeral.tend(desired.key, plan)
         for _ in range(PASSES_MAX):
             decision = await self._decide(desired.key, plan)
             if not decision.actions:
@@ -202,7 +205,9 @@ class InstanceReconciler:
         """True if nothing of the Instance runs, or may run, until it may be started."""
         actual = await self._actual(desired.key, plan)
         running = [container for container in actual if container.state is ContainerState.RUNNING]
-        goes_on = running or (actual and desired.starts and desired.keeps_claims)
+        goes_on = any(not is_added(container.labels) for container in running) or (
+            actual and desired.starts and desired.keeps_claims
+        )
         if (goes_on and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
             return False
         self._prober.forget(desired.key)
@@ -233,6 +238,7 @@ class InstanceReconciler:
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=GRACE_S)
         self._logs.remove(key.text)
+        self.ephemeral.forget(key)
         await self._remove_volumes(key.text, key.namespace_id)
         if not goes_on:
             await asyncio.to_thread(self._evictions.mark, key, eviction)
@@ -249,6 +255,7 @@ class InstanceReconciler:
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=grace_s)
         self._logs.remove(key.text)
+        self.ephemeral.forget(key)
         await self._remove_volumes(key.text, key.namespace_id)
         self._restart_requests.done(key)
 
@@ -290,7 +297,7 @@ class InstanceReconciler:
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
-        self._assignments.containers[key] = container_reports(plan, actual, seen, address)
+        self._assignments.containers[key] = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
         self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)
 
@@ -320,6 +327,7 @@ class InstanceReconciler:
         await self.remove_files(key.text, key.namespace_id)
         self._restart_requests.done(key)
         self._assignments.forget(key)
+        self.ephemeral.forget(key)
         if key not in self._assignments:
             self._on_gone(key)
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from veil.agent.assignments import Assignments
 from veil.agent.dataset_guard import DatasetGuard
+from veil.agent.ephemeral import EphemeralContainers
 from veil.agent.logs.container_logs import Logs
 from veil.agent.logs.kept import KeptLogs
 from veil.agent.network.connections import connect
@@ -14,8 +15,8 @@ from veil.agent.restarts import RestartRequests
 from veil.datasets.rules import Permission
 from veil.errors import Forbidden, InvalidInput
 from veil.manifest.sidecars import lasting
-from veil.runtime.ports import ExecSession, Runtime
-from veil.types import LogOptions, ReplicaKey
+from veil.runtime.ports import ExecSession, JoiningRuntime, Runtime
+from veil.types import LogOptions, Obj, ReplicaKey
 
 
 class InstanceSessions:
@@ -29,6 +30,7 @@ class InstanceSessions:
         logs: Logs,
         kept_logs: KeptLogs,
         restart_requests: RestartRequests,
+        ephemeral: EphemeralContainers,
         wake: Callable[[ReplicaKey], None],
         datasets: DatasetGuard | None = None,
     ) -> None:
@@ -38,6 +40,7 @@ class InstanceSessions:
         self._logs = logs
         self._kept_logs = kept_logs
         self._restart_requests = restart_requests
+        self._ephemeral = ephemeral
         self._wake = wake
 
     def _may_write(self, key: ReplicaKey, container: str) -> bool:
@@ -69,12 +72,27 @@ class InstanceSessions:
         """
         desired = self._assignments.find(key)
         names, chosen = _names(desired), container or _only_container(desired)
-        if chosen not in names:
+        if chosen not in names and chosen not in self._ephemeral.of(key):
             raise InvalidInput(
                 f"the Instance has several containers: {', '.join(sorted(names))}", hint="name one with --container"
             )
         await self._open(key, Permission.EXEC, command)
         return await self._runtime.open_exec(container_id(key, chosen), command, tty=tty)
+
+    async def add_ephemeral(self, key: ReplicaKey, container: Obj) -> None:
+        """Adds a container to the Instance. A dataset's site has to allow `exec`, and then judges it as any other program."""
+        self._assignments.find(key)
+        await self._open(key, Permission.EXEC, ("debug", str(container.get("image"))))
+        self._ephemeral.add(self._assignments.find(key), container, self._runtime)
+        self._wake(key)
+
+    async def attach(self, key: ReplicaKey, container: str) -> ExecSession:
+        """Returns a session with an ephemeral container's program. Raises NotFound, InvalidInput, Forbidden, ContainerFailed."""
+        self._assignments.find(key)
+        if container not in self._ephemeral.of(key) or not isinstance(self._runtime, JoiningRuntime):
+            raise InvalidInput("the container has no input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
+        await self._open(key, Permission.EXEC, ("attach", container))
+        return await self._runtime.attach(container_id(key, container))
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
         """Ends the Instance and starts it again: init containers first, with the data of its claims alone.

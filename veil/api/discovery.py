@@ -23,6 +23,7 @@ from veil.api.kinds import (
     Kind,
 )
 from veil.api.targets import AUDITS, EVICTION, SPOKEN
+from veil.kube_rules import ephemeral
 from veil.types import Obj
 
 KUBERNETES_MINOR = "32"
@@ -99,6 +100,7 @@ def entries_of(kind: Kind) -> list[Obj]:
     if kind.restarts:
         of = {"group": "policy", "version": "v1", "kind": "Eviction"}
         entries.append({"name": f"{resource.plural}/{EVICTION}", **shared, **of, "verbs": ["create"]})
+        entries.append({"name": f"{resource.plural}/{ephemeral.SUBRESOURCE}", **shared, "verbs": ["get", "patch", "update"]})
     if kind.logs:
         entries.append({"name": f"{resource.plural}/log", **shared, "verbs": ["get"]})
         entries += [{"name": f"{resource.plural}/{name}", **shared, "verbs": ["create", "get"]} for name in SPOKEN]

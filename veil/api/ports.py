@@ -12,10 +12,15 @@ from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
 from veil.services.relay import Stream
 from veil.types import LogOptions, Obj
+from veil.wire.compatibility import ReleaseFeature
 
 
 class ObjectWriter(Protocol):
     """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
+
+    def has(self, feature: ReleaseFeature) -> bool:
+        """True if the cluster's least version has the feature."""
+        ...
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Raises what :meth:`apply` would for the form in which the cluster stores objects: ManifestInvalid, Unavailable."""
@@ -135,6 +140,14 @@ class ExecSource(Protocol):
 
         Raises NotFound, Forbidden, InvalidInput, ContainerFailed, Unavailable.
         """
+        ...
+
+    async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
+        """Returns once the Instance's node has agreed to start a further container. Raises as :meth:`open_exec` does."""
+        ...
+
+    async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
+        """Attaches to the program of such a container. Raises as :meth:`open_exec` does."""
         ...
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:

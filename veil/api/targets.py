@@ -8,6 +8,7 @@ from urllib.parse import unquote
 from veil.api.kinds import Kind, find_kind
 from veil.api.status import Rejected
 from veil.errors import InvalidInput
+from veil.kube_rules import ephemeral
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
 from veil.types import Obj
 
@@ -89,7 +90,7 @@ def _subresources(kind: Kind) -> tuple[str, ...]:
     """What its objects have beside their status."""
     logs, audits = (("log", *SPOKEN) if kind.logs else ()), (AUDITS if kind.audits else ())
     rids = ("drain",) * kind.drains + ("evict",) * kind.evicts
-    rids += (EVICTION,) * kind.restarts
+    rids += (EVICTION, ephemeral.SUBRESOURCE) * kind.restarts
     return logs + rids + ("preview",) * kind.previews + ("scale",) * kind.scales + audits
 
 

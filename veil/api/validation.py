@@ -17,6 +17,7 @@ from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.once import is_once, once_field
 from veil.manifest.kubernetes.pod_placement import reads_back_as
+from veil.manifest.kubernetes.pods import POD_RULES
 from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
@@ -208,7 +209,7 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
     warnings = []
 
     def drops(path: Path, is_known: bool) -> bool:
-        if is_known and not ("template" in path and once_field(path) and not is_once(located.value)):
+        if is_known and not ("template" in path and POD_RULES not in path and once_field(path) and not is_once(located.value)):
             return False
         fate, where = fate_of(located, path), path_text(located.written_at(path))
         if fate is None:

@@ -27,6 +27,7 @@ from veil.api.guests import GUEST, WithGuests
 from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
+from veil.api.kubernetes.defaults import without_empty_context
 from veil.api.kubernetes.job_labels import without_uid_labels
 from veil.api.kubernetes.metadata import changed_notes, merged
 from veil.api.kubernetes.task_labels import task_filter
@@ -43,14 +44,15 @@ from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFou
 from veil.gitops.editors import is_marked
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.kube_rules import patches
-from veil.kube_rules.selectors import Match, lasting, selector
+from veil.kube_rules.selectors import Match, dig, lasting, selector
 from veil.kube_rules.strategic import strategic as strategic_merge
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
-from veil.manifest.kubernetes.bare_pods import workload_name
+from veil.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.manifest.kubernetes.disruption_budgets import is_unshared
 from veil.manifest.kubernetes.once import is_once
+from veil.manifest.kubernetes.pod_rules import check_pod_rules, with_pod_rules
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
@@ -64,6 +66,7 @@ from veil.objects.metadata.notes import ObjectNotes, following
 from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
+from veil.wire.compatibility import POD_RULES
 
 STRATEGIC = "application/strategic-merge-patch+json"
 GENERATED_NAME_TRIES = 8
@@ -365,7 +368,7 @@ class Verbs:
         kind, status_only = target.kind, target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
         _require_kind(live, options)
-        new = without_uid_labels(new, live) if kind.stored == "Workload" else new
+        new = without_empty_context(without_uid_labels(new, live), live) if kind.stored == "Workload" else new
         metadata = new["metadata"]
         if (wanted := metadata.get("resourceVersion")) and not self._is_current(target, live, str(wanted)):
             raise Conflict(
@@ -431,6 +434,8 @@ class Verbs:
         new = security.marked(new, live)
         if kind.stored == "GitSource":
             new = with_finalizer(new)
+        rules = {"as_kubernetes": bool(options.written_as or written_as(kind)), "are_known": self._writer.has(POD_RULES)}
+        new = new if status_only else with_pod_rules(new, live, **rules)
         asked, new = new, autoscaled.with_count(new, live, self._store) if kind.scales else new
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
@@ -464,6 +469,7 @@ class Verbs:
                 warnings += _checked_change(kind, live, admitted, options, self._store)
         elif kind.anchored and live is not None:
             warnings += check_metadata(new, live, form=written_as(kind))
+        warnings += check_pod_rules(new, live, **rules)
         warnings += security.check_write(new, live) if kind.anchored and not status_only else ()
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
@@ -623,11 +629,22 @@ def _require_kind(live: Obj | None, options: Options) -> None:
 
 
 def _without_node(pod: Obj, shown: Obj) -> Obj:
-    """A pod without the node that it was read with: nobody asks for that one by writing it back."""
+    """A pod without the node and the ephemeral containers that it was read with: writing it back asks for neither."""
     spec = pod.get("spec")
     if not isinstance(spec, dict) or spec.get("nodeName") != shown["spec"]["nodeName"]:
         return pod
-    return {**pod, "spec": {name: value for name, value in spec.items() if name != "nodeName"}}
+    return {
+        **pod,
+        "spec": {
+            name: value
+            for name, value in spec.items()
+            if name not in OF_INSTANCE or _names(value) != _names(shown["spec"].get(name))
+        },
+    }
+
+
+def _names(value: object) -> object:
+    return [dig(item, ["name"]) for item in value] if isinstance(value, list) else value
 
 
 def _compares(sent: object) -> bool:

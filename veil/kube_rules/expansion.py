@@ -1,6 +1,7 @@
 """Replaces ``$(NAME)`` in commands, arguments and variables. Pure.
 
-A kubelet makes one sign of every ``$$``. Veil's hosts do so only before a reference, and stored templates rely on that.
+A kubelet makes one sign of every ``$$``. Without ``as_kubelet`` that happens only before a reference, which templates without
+``podRules`` rely on.
 """
 
 import re
@@ -16,6 +17,7 @@ has more, and forty variables that each name the last one twice would fill any m
 _REFERENCE = re.compile(r"(\$?)\$\(([^)]*)(\)?)")
 """It also matches what is never closed, or each ``$(`` of that would be read to the end."""
 _REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\(([^)]*)(\)?)")
+_BEFORE_SIGN = re.compile(r"\$(?=[$(])")
 
 
 class Expansion:
@@ -55,33 +57,37 @@ def referenced(text: str) -> list[str]:
     return [name for name, closed in _REFERENCE_OR_ESCAPE.findall(text) if closed]
 
 
-def expanded(text: str, variables: Mapping[str, str]) -> str:
-    """Returns ``text`` with the values of ``variables``. Raises LimitExceeded.
-
-    What names none of them stays, as does ``$$(NAME)`` without its first sign.
-
-    Elsewhere ``$$`` is the shell's own, and is left alone.
-    """
-    return Expansion(variables).as_host(text)
+def expanded(text: str, variables: Mapping[str, str], *, as_kubelet: bool = False) -> str:
+    """Returns ``text`` with the values of ``variables``. What names none of them stays. Raises LimitExceeded."""
+    return expanded_words([text], variables, as_kubelet=as_kubelet)[0]
 
 
-def expanded_words(words: Iterable[str], variables: Mapping[str, str]) -> tuple[str, ...]:
+def expanded_words(words: Iterable[str], variables: Mapping[str, str], *, as_kubelet: bool = False) -> tuple[str, ...]:
     """Returns each word as :func:`expanded` does. Raises LimitExceeded for all of them together."""
-    return tuple(map(Expansion(variables).as_host, words))
+    expansion = Expansion(variables)
+    return tuple(map(expansion.as_kubelet if as_kubelet else expansion.as_host, words))
 
 
-def literal(text: str) -> str:
+def literal(text: str, *, as_kubelet: bool = False) -> str:
     """Returns what :func:`expanded` makes into ``text`` again."""
+    if as_kubelet:
+        return _BEFORE_SIGN.sub("$$", text)
     return _REFERENCE.sub(lambda found: f"${found[0]}" if found[3] else found[0], text)
 
 
-def environment(entries: Iterable[tuple[str, str]], known: Mapping[str, str]) -> dict[str, str]:
+def has_two_meanings(text: str) -> bool:
+    """True if ``as_kubelet`` changes what ``text`` stands for."""
+    variables = dict.fromkeys(referenced(text), "")
+    return "$$" in text and expanded(text, variables) != expanded(text, variables, as_kubelet=True)
+
+
+def environment(entries: Iterable[tuple[str, str]], known: Mapping[str, str], *, as_kubelet: bool = False) -> dict[str, str]:
     """Returns variables in their order: each may name the ones before it, and those that are ``known``.
 
     Raises LimitExceeded.
     """
-    found: dict[str, str] = {}
-    replaced = Expansion(ChainMap(dict(known), found)).as_host
+    variables: dict[str, str] = {}
+    expansion = Expansion(ChainMap(dict(known), variables))
     for name, value in entries:
-        found[name] = replaced(value)
-    return found
+        variables[name] = expansion.as_kubelet(value) if as_kubelet else expansion.as_host(value)
+    return variables

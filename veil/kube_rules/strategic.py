@@ -15,6 +15,7 @@ from veil.types import Obj
 MERGE_KEYS: dict[str, tuple[str, ...]] = {
     "containers": ("name",),
     "initContainers": ("name",),
+    "ephemeralContainers": ("name",),
     "volumes": ("name",),
     "env": ("name",),
     "imagePullSecrets": ("name",),

@@ -49,6 +49,7 @@ def features_of(template: _Part) -> tuple[str, ...]:
         Feature.LOOSE_NAMES: _has_loose_names(template) or any(one["name"] == RESERVED_NAME for one in containers),
         Feature.UPLINK: "uplink" in template,
         Feature.ONCE: bool(template.get("once")),
+        Feature.SHARED_PROCESSES: bool(template.get("shareProcessNamespace")),
         Feature.TASK_SLOTS: POOL in template,
         Feature.LONG_SEARCH_LIST: len(searches) > SEARCHES_MAX or len(" ".join(searches)) > SEARCHES_MAX_CHARS,
     }

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from veil.manifest import backups
 from veil.manifest.kubernetes import autoscaling, cronjobs, statefulsets
-from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER, as_annotation
+from veil.manifest.kubernetes.pod_owners import ANNOTATED, CHOSEN_RULES, TOGETHER, as_annotation
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.runtime_class import class_of
 from veil.manifest.values.container_resources import RESERVED_ONLY
@@ -22,7 +22,7 @@ from veil.types import Obj, metadata_of
 
 PREFIX = "veil.dev/"
 
-_OF_USERS = (*ANNOTATED, TOGETHER, *backups.ANNOTATIONS)
+_OF_USERS = (*ANNOTATED, CHOSEN_RULES, TOGETHER, *backups.ANNOTATIONS)
 
 _STORED = f"{PREFIX}template-generation"
 """The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
@@ -94,7 +94,11 @@ def _places(obj: Obj) -> Iterator[tuple[Path, Obj, tuple[str, ...]]]:
     misplaced ``together``.
     """
     workload = _workload(obj)
-    yield ("metadata",), obj["metadata"], backups.ANNOTATIONS if obj["kind"] == CLAIM else (TOGETHER,) if workload else ()
+    yield (
+        ("metadata",),
+        obj["metadata"],
+        backups.ANNOTATIONS if obj["kind"] == CLAIM else (TOGETHER, CHOSEN_RULES) if workload else (),
+    )
     above: Path = ("spec", "workload") if obj["kind"] == cronjobs.KIND else ()
     if above:
         yield (*above, "metadata"), _part(workload, "metadata"), (TOGETHER,)
@@ -105,6 +109,8 @@ def _places(obj: Obj) -> Iterator[tuple[Path, Obj, tuple[str, ...]]]:
 
 def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
     """True if the object also says the same where it has an effect."""
+    if name == CHOSEN_RULES:
+        return bool(_workload(obj)) and _part(obj, "metadata", "annotations").get(name) == value
     if name not in ANNOTATED:
         return any(_part(claim, "metadata", "annotations").get(name) == value for claim in _claim_templates(obj))
     spec, (*above, field) = _part(_workload(obj), "spec"), ANNOTATED[name][0]
@@ -115,6 +121,8 @@ def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
 
 
 def _way_out(obj: Obj, name: str) -> str:
+    if name == CHOSEN_RULES:
+        return "it belongs in the metadata of the Deployment, StatefulSet, DaemonSet, Job, CronJob or Pod itself"
     if name in backups.ANNOTATIONS:
         return f"it belongs on a {CLAIM}, or on an entry of a StatefulSet's {statefulsets.TEMPLATES}"
     if name == f"{PREFIX}network" and _part(_workload(obj), "spec", "template").get("hostNetwork"):

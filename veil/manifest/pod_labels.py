@@ -1,7 +1,7 @@
 """Adds the labels that Kubernetes gives each pod besides those of its template. Programs read them, and people select by them."""
 
 from veil.manifest.ending import ends
-from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME, POD_RULES
 from veil.types import Obj
 
 JOB_NAME = "batch.kubernetes.io/job-name"
@@ -25,4 +25,6 @@ def with_given_labels(template: Obj, workload: str, replica: int) -> Obj:
     """Returns ``template`` as the programs of that replica know it."""
     given = given_labels(template, workload, replica)
     metadata = template.get("metadata") or {}
+    if (template.get(POD_RULES) or {}).get("indexed"):
+        metadata = metadata | {"annotations": (metadata.get("annotations") or {}) | {JOB_INDEX: str(replica)}}
     return {**template, "metadata": {**metadata, "labels": {**(metadata.get("labels") or {}), **given}}} if given else template

@@ -56,9 +56,11 @@ from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom, metadata_of
 from veil.wire.codec import decode, encode, sha256
+from veil.wire.compatibility import ReleaseFeature
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, object_id, same_template
+from veil.wire.policy import least_version_in
 
 log = logging.getLogger(__name__)
 
@@ -126,6 +128,9 @@ class ChainWriter:
             acting=lookups.acting,
         )
         """The Demand objects, for the node's loop that completes missing ones."""
+
+    def has(self, feature: ReleaseFeature) -> bool:
+        return feature.is_in(least_version_in(self._projection.policy()))
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Checks that the stored form has room for an object, see :class:`veil.api.ports.ObjectWriter`."""

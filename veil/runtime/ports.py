@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
-from typing import Literal, Protocol
+from typing import Literal, Protocol, runtime_checkable
 
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PullPolicy
@@ -82,6 +82,13 @@ class ContainerSpec:
     """True if it sees the machine's processes, and the machine's own figures."""
     host_ipc: bool = False
     """True if it shares the machine's memory segments, semaphores and queues."""
+    shares_in: Path | None = None
+    """Containers that name one directory share /dev/shm and IPC, with containerd. The caller unmounts and removes it."""
+    processes_of: str = ""
+    """It joins the processes of this running container. Only a JoiningRuntime has this field and the next two."""
+    stdin: bool = False
+    tty: bool = False
+    """True if its program has an input, and a terminal. Both end with the driver."""
     user: str = ""
     """Whom it runs as, by number: ``uid`` or ``uid:gid``; the image's own user when empty."""
     groups: Sequence[int] = ()
@@ -211,6 +218,15 @@ class ExecSession(Protocol):
 
     async def close(self) -> None:
         """Kills the command if it runs, and forgets it."""
+        ...
+
+
+@runtime_checkable
+class JoiningRuntime(Protocol):
+    """A runtime whose containers can have ``processes_of``, ``stdin`` and ``tty``."""
+
+    async def attach(self, id: str) -> ExecSession:
+        """Returns a session with a container's own program, which outlasts it. Raises ContainerFailed without an input."""
         ...
 
 

@@ -95,6 +95,10 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     ready: tuple[Replica, ...] = ()
     ranks: int = 0
     """So many replicas, from number 0 on, have their names before they are ready."""
+    is_headless: bool = False
+    """True if the service's name stands for each of its replicas."""
+    hostname: str | None = None
+    """What they are called below that name, besides their numbers."""
 
 
 class Service(msgspec.Struct, frozen=True, kw_only=True):

@@ -48,3 +48,12 @@ class RemoteNamespace:
 
     async def create(self, resource: Resource, obj: Obj) -> Obj:
         return await self.client.create(resource, self.marked(resource, obj), self.name)
+
+    async def add_ephemeral(self, name: str, container: Obj) -> Obj:
+        """Gives a Pod an ephemeral container unless it has one of that name, and returns the Pod."""
+        pod = await self.client.get(PODS, name, self.name)
+        before = pod["spec"].get("ephemeralContainers", [])
+        if any(other["name"] == container["name"] for other in before):
+            return pod
+        change = {"spec": {"ephemeralContainers": [*before, container]}}
+        return await self.client.patch(PODS, name, change, self.name, subresource="ephemeralcontainers")

@@ -40,6 +40,8 @@ class Feature(StrEnum):
     UPLINK = "uplink"
     """Of machines, only those with containerd give it."""
     ONCE = "once"
+    SHARED_PROCESSES = "shared-processes"
+    """Every Kubernetes cluster gives it. Of machines, only those with containerd and catatonit do."""
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):

@@ -85,7 +85,7 @@ async def test_it_gets_its_fields_restarts_afresh_and_ends_in_the_time_that_its_
         async with aclosing(api.watch(PODS, NAMESPACE, labels=f"veil.dev/workload={NAME}")) as changes:
             pod = await until(changes, lambda pod: main_of(pod).get("ready"))
             said = pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["message"]
-            assert said == f"inner inner {NAME} xy 444 555 kept 1 17\n"
+            assert said == f"inner inner {NAME} xy 644 555 kept 1 17\n"
             assert (main_of(pod)["restartCount"], main_of(pod)["lastState"]["terminated"]["message"]) == (1, "broken")
             assert b"stale" not in b"".join([piece async for piece in api.logs(PODS, NAME, NAMESPACE)])
             used = await api.send(Call(method="GET", path=f"/apis/metrics.k8s.io/v1beta1/{path}"))

@@ -12,8 +12,14 @@ from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
 
 @pytest.fixture
-async def machine(private: PrivateContainerd, archive: Path, tmp_path: Path) -> AsyncIterator[Machine]:
-    made = Machine(private, tmp_path)
+def own_machines() -> bool:
+    """A file overrides this to hide the machine from its guests."""
+    return False
+
+
+@pytest.fixture
+async def machine(private: PrivateContainerd, archive: Path, tmp_path: Path, own_machines: bool) -> AsyncIterator[Machine]:
+    made = Machine(private, tmp_path, own_machines=own_machines)
     await made.runtime.start_driver()
     await made.runtime.import_image(BUSYBOX_IMAGE, archive)
     await made.agent.start()

@@ -46,14 +46,14 @@ def networks_of(directory: Path) -> Networks:
     return networks_in(directory / "networks", subnet=subnet_of(directory), plugins=PLUGINS)
 
 
-def connect(private: PrivateContainerd) -> ContainerdRuntime:
+def connect(private: PrivateContainerd, *, own_machines: bool = False) -> ContainerdRuntime:
     return ContainerdRuntime(
         private.socket,
         namespace="agent",
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        confinement=Confinement(key=DISK_KEY, user_namespaces=True),
+        confinement=Confinement(key=DISK_KEY, user_namespaces=True, own_machines=own_machines),
         registries=Registries(listed=("127.0.0.1",)),  # where that of the tests is
     )
 
@@ -61,11 +61,11 @@ def connect(private: PrivateContainerd) -> ContainerdRuntime:
 class Machine:
     """An agent on a namespace of its own."""
 
-    def __init__(self, private: PrivateContainerd, directory: Path) -> None:
+    def __init__(self, private: PrivateContainerd, directory: Path, *, own_machines: bool = False) -> None:
         self.private = private
         self.directory = directory
         self.node = node_of(directory)
-        self.runtime = connect(private)
+        self.runtime = connect(private, own_machines=own_machines)
         self.subnet = subnet_of(directory)
         self.networks = networks_of(directory)
         self.journal = Journal(directory / "journal.db", DISK_KEY)

@@ -291,8 +291,6 @@ async def test_what_is_not_served_is_refused_with_the_way_out(served: FakeNode, 
     attached = await kubectl("attach", "-i", "web-1-0")
     assert (attached.code, "`kubectl exec -it POD -- sh`" in attached.err) == (1, True), attached
     assert "users" in (await kubectl("auth", "whoami")).out
-    debugged = await kubectl("debug", "web-1-0", "--image=busybox")
-    assert (debugged.code, "ephemeral containers are disabled" in debugged.err) == (1, True), debugged
     made = await kubectl("run", "web", "--image=nginx")
     assert (made.code, "all kinds that are Workloads share their names" in made.err) == (1, True), made
 
@@ -672,7 +670,8 @@ async def test_a_template_comes_whole_as_protobuf(served: FakeNode, kubectl: Run
     live["spec"]["workload"]["spec"]["template"]["hostname"] = "db"
     served.store.put(live)
     made = await kubectl("create", "job", "by-hand", "--from=cronjob/backup")
-    assert (made.code, "the host name is the pod's name" in made.err) == (0, True), made
+    assert made.code == 0, made
+    assert served.store.get("Workload", "default", "by-hand")["spec"]["template"]["podRules"] == {"hostname": "db"}
 
 
 @pytest.mark.parametrize(("subject", "groups"), [("--user=reader", ()), ("--group=viewers", ("--as-group=viewers",))])

@@ -22,7 +22,7 @@ from veil.wire.peers.backups import BackupOrder, BackupStop
 from veil.wire.peers.consents import ConsentsQuestion
 from veil.wire.peers.containers import ContainersQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
-from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
+from veil.wire.peers.execs import AttachOpen, EphemeralAdd, ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
 from veil.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
 from veil.wire.peers.logs import LogNext, LogOpen
@@ -98,6 +98,8 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "pending/2": [
             rounds.MessageBundle(messages=(signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO)),))
         ],
+        "attach-open/1": [AttachOpen(session=name, container="debug", **REPLICA)],
+        "ephemeral-add/1": [EphemeralAdd(container=b'{"name": "debug", "image": "app:1"}', **REPLICA)],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
         "move-turns/1": [TurnsQuestion(SPACE, ((HELLO, 1, 0),))],
         "keys-deposit/1": [KeysDeposit(HELLO, 1, b"", 1, b"")],

@@ -423,3 +423,18 @@ async def test_what_the_node_answers_before_it_accepts(hospital: Hospital, host:
     assert answer(f"app@{GOOD}") == SiteRefusal(SiteRule.DATASET_UNAVAILABLE, dataset=0)
     await hospital.rules(owners=[])
     assert answer(f"app@{GOOD}") == SiteRefusal(SiteRule.OWNER_NOT_APPROVED, dataset=0)
+
+
+async def test_an_ephemeral_container_needs_exec_and_an_approved_image(hospital: Hospital, host: Any) -> None:
+    await hospital.run()
+    with pytest.raises(Forbidden, match="its site does not let you"):
+        await host.agent.sessions.add_ephemeral(host.key(), {"name": "debug", "image": "app:1"})
+    await hospital.rules(allow=["exec"])
+    for name, image in (("refused", "other:1"), ("debug", "app:1")):
+        await host.agent.sessions.add_ephemeral(host.key(), {"name": name, "image": image})
+    await asyncio.sleep(2)
+    assert host.running() == {host.id(), host.id(container="debug")}
+    assert host.agent.containers(host.key())[1].last_end.reason == "DatasetRefused"
+    assert [entry.container for entry in hospital.events("start")] == ["main", "debug"]
+    await hospital.rules()
+    await host.until(lambda: host.id(container="debug") not in host.running())

@@ -17,6 +17,14 @@ CORRECTED: Entries = {
             ("volumes[].secret.files", "(name)", r"^(?!/)(?!(.*/)?\.\.?(/|$)).*[^/]$"),
         )
     },
+    # A file can also hold the pod's name or namespace.
+    **{
+        Name("schemas", f"{workload}.spec.template.volumes[].{below}downwardAPI.items[].fieldRef", "fieldPath"): {
+            "pattern": r"^metadata\.(name|namespace|(labels|annotations)(\['[^']+'\])?)$"
+        }
+        for workload in ("Workload", "CronJob.spec.workload")
+        for below in ("", "projected.sources[].")
+    },
 }
 
 

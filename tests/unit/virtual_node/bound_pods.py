@@ -9,6 +9,7 @@ from veil.client.answers import Change
 from veil.client.kinds import Resource
 from veil.client.requests import Call
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable
+from veil.kube_rules.patches import merge
 from veil.types import Obj
 
 UID = "0b0e7a52-6c1f-4b0c-9d55-0123456789ab"
@@ -88,6 +89,14 @@ class FaultyApi:
         if self.objects.get(obj["metadata"]["name"], {}).get("metadata") != obj["metadata"]:
             raise Conflict("it has changed")
         return self.put(obj)
+
+    async def get(self, resource: Resource, name: str, namespace: str) -> Obj:
+        self._answer()
+        return self.objects[name]
+
+    async def patch(self, resource: Resource, name: str, change: Obj, namespace: str, *, subresource: str) -> Obj:
+        self._answer()
+        return self.put(merge(self.objects[name], change))
 
     async def send(self, deletion: Call) -> None:
         self._answer()

@@ -59,6 +59,17 @@ class Sides:
         return self.veil.objects[REMOTE]["metadata"].get("deletionGracePeriodSeconds")
 
 
+async def test_an_ephemeral_container_is_sent_once_and_its_status_comes_back() -> None:
+    debug = {"name": "debug", "image": "busybox", "stdin": True}
+    sides, running = Sides(ephemeralContainers=[debug]), {"running": {"startedAt": "2030-01-01T00:00:00Z"}}
+    statuses = [{"name": "debug", "image": "busybox", "restartCount": 0, "state": running}]
+    for more in ({}, {"ephemeralContainerStatuses": statuses}):
+        async with sides.virtual_node():
+            sides.report(reported("Running", running) | more)
+    assert sides.veil.objects[REMOTE]["spec"]["ephemeralContainers"] == [debug]
+    assert sides.status["ephemeralContainerStatuses"] == statuses
+
+
 async def test_a_lost_answer_makes_no_second_remote_pod() -> None:
     sides = Sides()
     sides.veil.loses_answers = True

@@ -226,6 +226,10 @@ class ImagePulls:
         """The Instances that another node may take, because it may accept their images."""
         return frozenset(key for key, _ in self._refused_here)
 
+    def do_without(self, key: ReplicaKey, image: str) -> None:
+        """Notes that an Instance no longer waits for an image, so that a refusal of it does not move the Instance."""
+        self._refused_here.discard((key, image))
+
     def forget(self, key: ReplicaKey) -> None:
         """Forgets an Instance that is not to run any more, and cancels the pulls for which it alone waits."""
         for request, waiting in self._waiting.items():

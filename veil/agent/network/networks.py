@@ -3,7 +3,8 @@
 Below the node's directory each Instance that asks for a network has a directory: the namespace (a mounted file, so that it and
 its address outlive restarts of containers), what attaching it gave, and the files that containers find as /etc/hosts and
 /etc/resolv.conf. ``hosts`` has the Instances of the same Veil namespace on this node, by their own name and their workload's.
-It is written in place, because containers have the file itself mounted. After the machine was restarted all is made anew.
+That of an Instance with ``podRules`` has only its own names. It is written in place, because containers have the file itself
+mounted. After the machine was restarted all is made anew.
 
 What an Instance reaches is the firewall's affair (:mod:`veil.agent.network.firewall`), whose rules follow from these directories.
 Where the machine has none, the operator's own Instances share a bridge, and others get no network. Those of earlier versions stay
@@ -28,12 +29,13 @@ from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.isolation import Isolation
 from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.addresses import Addresses
-from veil.agent.plan.network_spec import ALIASES, HOSTS, NAMESPACE, RESOLV, Network
+from veil.agent.plan.network_spec import ALIASES, HOSTNAME, HOSTS, NAMESPACE, RESOLV, Network
 from veil.agent.plan.resolvers import names_conf, resolv_conf
 from veil.agent.volumes.guest_disk import link
-from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
+from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line, kubelets_hosts
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import Conflict, ContainerFailed, VeilError
+from veil.kube_rules.pod_names import SERVICES_DOMAIN, PodNames
 from veil.runtime.locks import Locks
 from veil.runtime.machine import cni
 from veil.runtime.machine.links import Links
@@ -52,6 +54,9 @@ log = logging.getLogger(__name__)
 RECORD = "network.json"
 LINKED = "linked"
 """This file is there from before a link is made: links and the bridge's plugins each take back only their own."""
+
+FIXED_HOSTS = "fixed-hosts"
+"""This file is there if the hosts file is a kubelet's, which names no neighbours and never changes."""
 
 ATTACHED_AT_ONCE = 12
 """How many networks are made at a time. One namespace's share keeps the kernel busy, and the queue before it short."""
@@ -499,6 +504,9 @@ class Networks:
                 network.reach or msgspec.UNSET,
                 network.uplink or msgspec.UNSET,
             )
+            if network.pod_names is not None and way is self._ways.links and network.uplink is None:
+                (home / HOSTS).write_text(kubelets_hosts(attached.address, [*network.pod_names.in_hosts_file], network.aliases))
+                (home / FIXED_HOSTS).touch()
             await self._remember(home, record)
         except BaseException:
             self._forget(home.name)
@@ -562,9 +570,16 @@ class Networks:
         if by_link:
             (home / LINKED).touch()
         (home / HOSTS).write_text(LOOPBACK_HOSTS)
-        asked = names_conf(self._ways.gateway, network.namespace, own=network.own) if by_link else resolv_conf()
+        as_kubelet = network.pod_names is not None
+        asked = (
+            names_conf(self._ways.gateway, network.namespace, own=network.own, as_kubelet=as_kubelet)
+            if by_link
+            else resolv_conf()
+        )
         (home / RESOLV).write_text(network.wishes.applied(asked))
         (home / ALIASES).write_text(network.aliases)
+        if network.pod_names is not None:
+            (home / HOSTNAME).write_text(f"{network.pod_names.kernel}\n")
         self._make_namespace(home / NAMESPACE)
 
     def _clear(self, home: Path) -> None:
@@ -586,15 +601,18 @@ class Networks:
 
     def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
         """Writes the hosts files. The lines of the others are the same for all readers on links, and for all on the bridge."""
+        fixed = {instance for instance in neighbours if (self.home(instance) / FIXED_HOSTS).exists()}
         seen = {
             on_bridge: {
                 instance: [host_line(one.address, name) for name in _called(one, on_bridge=on_bridge)]
                 for instance, one in neighbours.items()
-                if not one.uplink
+                if not one.uplink and instance not in fixed  # its host name may be that of a service
             }
             for on_bridge in set(map(self._is_on_bridge, neighbours.values()))
         }
         for instance, reader in neighbours.items():
+            if instance in fixed:
+                continue
             on_bridge = self._is_on_bridge(reader)
             others = {} if reader.uplink else seen[on_bridge]
             lines = [line for other, theirs in others.items() if other != instance for line in theirs]
@@ -609,7 +627,7 @@ def _called(record: _Record, *, on_bridge: bool) -> list[str]:
     lists ports for UDP is known here, too: nobody remembers which.
     """
     asked = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
-    return [name for name in record.names if name not in asked and is_host_name(name)]
+    return [name for name in record.names if name not in asked and is_host_name(name) and not name.endswith(SERVICES_DOMAIN)]
 
 
 def _rewrite_hosts(home: Path, lines: bytes, *, aliases_first: bool) -> None:
@@ -625,7 +643,9 @@ def _in_full(record: _Record, name: str) -> tuple[str, ...]:
     """A replica that is known by its number has its name as `hostname -f` says it first: programs make their peers' of it."""
     if name not in record.names[2:] or record.uplink:
         return (name,)
-    return f"{name}.{record.names[1]}.{record.namespace}.svc.cluster.local", name
+    if record.names[-1].endswith(SERVICES_DOMAIN):
+        return record.names[-1], name
+    return PodNames(name, record.names[1], record.namespace).in_hosts_file
 
 
 def _write(path: Path, content: bytes) -> None:

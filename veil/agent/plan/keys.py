@@ -24,8 +24,12 @@ LABEL_GRACE = "veil.dev/grace-seconds"
 LABEL_SPEC = "veil.dev/spec"
 LABEL_VALUES = "veil.dev/values"
 """A container has this label if a changed ConfigMap or Secret gave it other variables or mounts than its template has."""
+LABEL_EPHEMERAL = "veil.dev/ephemeral"
 LABEL_SIDECAR = "veil.dev/sidecar"
 """This label of a sidecar holds its place among the sidecars, from 1 on, in the order of their start. They end last."""
+
+PAUSE = "Pause"
+"""The container of this name holds an Instance's shared process namespace. No template can have the name."""
 
 CONTAINER_PART_MAX_CHARS = 36
 """What is left of containerd's 76 characters after the longest rest of an id."""
@@ -125,3 +129,8 @@ def sidecar_of(labels: Mapping[str, str]) -> int:
     """Returns a container's place among the sidecars; 0 for one that is no sidecar."""
     text = labels.get(LABEL_SIDECAR, "")
     return int(text) if text.isdecimal() else 0
+
+
+def is_added(labels: Mapping[str, str]) -> bool:
+    """True for a container that no template has: an ephemeral one, or PAUSE."""
+    return LABEL_EPHEMERAL in labels or labels.get(LABEL_CONTAINER) == PAUSE

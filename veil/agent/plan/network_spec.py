@@ -8,12 +8,13 @@ from typing import Any, Literal
 
 from veil.agent.plan.resolvers import NO_WISHES, Wishes, wishes_of
 from veil.agent.volumes.host_lines import host_line
+from veil.kube_rules.pod_names import PodNames
 from veil.manifest.datasets import datasets_of
 from veil.manifest.sidecars import lasting
 from veil.runtime.ports import BRIDGE, Mount, PortMapping
 from veil.services.state import SiteLimit, Uplink
 
-NAMESPACE, HOSTS, RESOLV, ALIASES = "netns", "hosts", "resolv.conf", "aliases"
+NAMESPACE, HOSTS, RESOLV, ALIASES, HOSTNAME = "netns", "hosts", "resolv.conf", "aliases", "hostname"
 """These files are in the directory of an Instance's network."""
 
 UPLINK_NETWORKS_MAX = 32
@@ -44,6 +45,8 @@ class Network:
     reach: SiteLimit | None = None
     """The site's limit, for an Instance with a dataset."""
     uplink: Uplink | None = None
+    pod_names: PodNames | None = None
+    """With these it has a kubelet's hosts, hostname and resolv.conf."""
 
     @property
     def asked(self) -> str:
@@ -60,7 +63,8 @@ class Network:
         """The mounts of the files by which containers resolve names."""
         if self.by_runtime:
             return ()
-        return tuple(Mount(source=self.home / name, destination=f"/etc/{name}", read_only=True) for name in (HOSTS, RESOLV))
+        names = (HOSTS, RESOLV) if self.pod_names is None else (HOSTS, RESOLV, HOSTNAME)
+        return tuple(Mount(source=self.home / name, destination=f"/etc/{name}", read_only=True) for name in names)
 
 
 def network_of(

@@ -9,8 +9,11 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from veil.agent.plan import addresses, resource_fields
-from veil.kube_rules.expansion import literal
-from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.agent.plan.variables import OWN_FIELDS
+from veil.errors import LimitExceeded
+from veil.kube_rules.expansion import expanded_words, literal
+from veil.kube_rules.selectors import dig
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME, POD_RULES, PROBES, expands_as_kubelet
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing, references, text_of
 from veil.manifest.validation.rules import LOGIN_FILE
@@ -55,7 +58,10 @@ def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
         for path, form, content in _files(source, objects):
             files[form][path] = content
         for item in (source.get("downwardAPI") or {}).get("items") or ():
-            files["files"][str(item["path"])] = _own_text(str(item["fieldRef"]["fieldPath"]), template)
+            if (field := str(item["fieldRef"]["fieldPath"])) in ("metadata.name", "metadata.namespace"):
+                files.setdefault(OWN_FIELDS, {})[str(item["path"])] = field
+            else:
+                files["files"][str(item["path"])] = _own_text(field, template)
         modes |= {str(item["path"]): int(item["mode"]) for item in _items(source) if "mode" in item}
     kinds = ("projected", "configMap", "secret", "downwardAPI")
     given: Obj = next((volume[kind] for kind in kinds if volume.get(kind)), {})
@@ -101,14 +107,36 @@ def _container(container: Mapping[str, Any], objects: Objects, template: Obj) ->
         for field, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
             if field in source:
                 texts = objects.get(kind, {}).get(str(source[field]["name"]), {}).get("texts") or {}
-                variables |= {f"{source.get('prefix', '')}{name}": literal(str(text)) for name, text in texts.items()}
+                variables |= {f"{source.get('prefix', '')}{name}": _literal(str(text), template) for name, text in texts.items()}
+    replaced: list[tuple[str, str]] = []
     for entry in container.get("env") or ():
-        value = _value(entry, objects, template)
+        name, value = str(entry["name"]), _value(entry, objects, template)
         if value is not None:
-            variables.pop(str(entry["name"]), None)  # its place is here: it may name the ones before it
-            variables[str(entry["name"])] = value
+            if name in variables and POD_RULES in template:
+                replaced.append((name, variables[name]))  # the new value may name the old one
+            variables.pop(name, None)  # its place is here: it may name the ones before it
+            variables[name] = value
     new = {key: value for key, value in container.items() if key not in ("envFrom", "env")}
-    return new | ({"env": [{"name": name, "value": value} for name, value in variables.items()]} if variables else {})
+    if variables:
+        new["env"] = [{"name": name, "value": value} for name, value in (*replaced, *variables.items())]
+    return new | _expanded_probes(container) if expands_as_kubelet(template) else new
+
+
+def _expanded_probes(container: Mapping[str, Any]) -> Obj:
+    """A kubelet gives a probe's command the values as they are written, and nothing for a ``valueFrom``."""
+    written = {str(entry["name"]): str(entry.get("value", "")) for entry in container.get("env") or ()}
+    probes = {}
+    for name in PROBES:
+        if isinstance(command := dig(dict(container), [name, "exec", "command"]), list):
+            try:
+                probes[name] = container[name] | {"exec": {"command": list(expanded_words(command, written, as_kubelet=True))}}
+            except LimitExceeded as error:
+                raise ValueError(error.message) from error
+    return probes
+
+
+def _literal(text: str, template: Obj) -> str:
+    return literal(text, as_kubelet=expands_as_kubelet(template))
 
 
 def _value(entry: Mapping[str, Any], objects: Objects, template: Obj) -> str | None:
@@ -125,15 +153,15 @@ def _value(entry: Mapping[str, Any], objects: Objects, template: Obj) -> str | N
             found = text_of(objects, kind, source[field])
             if found is None and not source[field].get("optional", False):
                 raise KeyError(f"{kind} {source[field]['name']} has no {source[field]['key']}")
-            return None if found is None else literal(found)
+            return None if found is None else _literal(found, template)
     raise ValueError("valueFrom")
 
 
 def _field(path: str, template: Obj) -> str:
     for kind in ("labels", "annotations"):
         if path.startswith(f"metadata.{kind}['"):
-            return literal(str(((template.get("metadata") or {}).get(kind) or {}).get(path.split("'")[1], "")))
-    if path == "metadata.name" and template.get("once") and "hostname" in template:
+            return _literal(_own_text(path, template), template)
+    if path == "metadata.name" and (POD_RULES in template or (template.get("once") and "hostname" in template)):
         return f"$({path})"
     return "$(HOSTNAME)" if path == "metadata.name" and template.get("identity") in (NUMBER, OWN_NAME) else _FIELDS[path]
 

@@ -12,6 +12,7 @@ from ipaddress import IPv4Address, ip_address
 from pathlib import Path
 from typing import Any
 
+from veil.kube_rules.pod_names import NDOTS, searched_domains
 from veil.rollout.names import ZONE
 from veil.wire.names import is_host_name
 
@@ -91,16 +92,16 @@ def resolv_conf(machine: Path = MACHINE, behind_systemd: Path = BEHIND_SYSTEMD) 
     return "".join(f"{line}\n" for line in (*others, *(f"nameserver {server}" for server in reached or PUBLIC)))
 
 
-def names_conf(gateway: IPv4Address, namespace: str, *, own: bool, machine: Path = MACHINE) -> str:
+def names_conf(gateway: IPv4Address, namespace: str, *, own: bool, as_kubelet: bool = False, machine: Path = MACHINE) -> str:
     """Returns the resolv.conf for a container whose node answers it.
 
     The operator's own namespaces also get the company's short names.
     """
-    searched = [f"{namespace}.{ZONE}"]
+    searched = [*searched_domains(namespace)] if as_kubelet else [f"{namespace}.{ZONE}"]
     if own and machine.exists():
         lines = [line.split() for line in machine.read_text(errors="replace").splitlines()]
         searched += next((words[1:] for words in reversed(lines) if words[:1] in (["search"], ["domain"])), [])
-    return f"nameserver {gateway}\nsearch {' '.join(searched)}\n"
+    return f"nameserver {gateway}\nsearch {' '.join(searched)}\n" + (f"options ndots:{NDOTS}\n" if as_kubelet else "")
 
 
 def _servers(lines: Iterable[str]) -> list[str]:

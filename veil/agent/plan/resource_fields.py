@@ -21,9 +21,15 @@ def reference(given: Obj) -> str:
 
 
 def asked(
-    values: Iterable[str], own: str, figures: Mapping[str, ContainerResources], share: Figures | None = None
+    values: Iterable[str],
+    own: str,
+    figures: Mapping[str, ContainerResources],
+    share: Figures | None = None,
+    written: Obj | None = None,
 ) -> dict[str, str]:
     """Returns the answers to all references in ``values``, by their names. ``own`` is the container that has them.
+
+    A request that is ``written`` for a container counts in place of what is reserved.
 
     Raises InvalidInput for a unit that is none.
     """
@@ -42,5 +48,8 @@ def asked(
             amount, unit = known.memory_bytes or whole.memory_bytes, parse_bytes(divisor)
         else:
             amount, unit = known.disk_bytes or whole.disk_bytes, parse_bytes(divisor)
+        if name.startswith("requests.") and (resources := (written or {}).get(container or own)) is not None:
+            requested = {**resources.get("limits", {}), **resources.get("requests", {})}.get(resource, "0")
+            amount = parse_cpu(requested) if resource == "cpu" else parse_bytes(requested)
         found[name] = str(-(-amount // max(1, unit)))
     return found

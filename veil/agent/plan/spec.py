@@ -12,30 +12,29 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-from veil.agent.plan import addresses
-from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
+from veil.agent.plan.keys import PAUSE, DesiredInstance, container_id, container_labels
 from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
+from veil.agent.plan.names import names_of
 from veil.agent.plan.network_spec import Network, aliases_of, network_of
 from veil.agent.plan.probes import Probes, probes_of
-from veil.agent.plan.resource_fields import asked
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.agent.plan.security import security_of, sysctls_of
+from veil.agent.plan.variables import InstanceVariables
 from veil.agent.volumes.directories import HostsFile, Volume, VolumeKind, mounts_of, volumes_of
 from veil.datasets.programs import changes_of, of_the_machine
 from veil.errors import InvalidInput
-from veil.kube_rules.expansion import environment, expanded_words
+from veil.kube_rules.expansion import expanded_words
 from veil.manifest.datasets import datasets_of
 from veil.manifest.job_policies import Rule, rules_of
 from veil.manifest.kubernetes.once import as_honoured, needing_isolation
-from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.manifest.kubernetes.pods import POD_RULES, expands_as_kubelet
 from veil.manifest.runtime_class import class_of
 from veil.manifest.sidecars import is_sidecar, lasting
 from veil.manifest.validation.rules import CONTAINERS_MAX, LOGIN_FILE
-from veil.rollout.names import instance_name
 from veil.runtime.classes import RuntimeClass
 from veil.runtime.images.credentials import Logins
 from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.isolation import MAX_HOSTNAME_CHARS, VISIBLE_GPUS
+from veil.runtime.isolation import VISIBLE_GPUS
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec, Mount
 from veil.types import Figures, Secret
 from veil.wire.names import is_dotted, is_label
@@ -125,6 +124,8 @@ class InstancePlan:
     """The names of the datasets among its volumes."""
     of_the_machine: tuple[str, ...] = ()
     """The fields by which it would get around the firewall."""
+    template: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    """The template, with what depends on the Instance's variables and name."""
 
     @property
     def everything(self) -> tuple[Planned, ...]:
@@ -192,7 +193,7 @@ class _Shared:
     init_limits: ContainerResources
     """An init container that is no sidecar may use what the containers have together, because it runs before them."""
     volumes: Mapping[str, Volume]
-    hostname: str
+    variables: InstanceVariables
     network: Network | None
     hosts: HostsFile | None
     sidecars: Sequence[str]
@@ -204,6 +205,14 @@ class _Shared:
         if self.network is not None:
             return self.network.mounts
         return (self.hosts.mount,) if self.hosts is not None else ()
+
+    @property
+    def shares_in(self) -> Path | None:
+        """Where the runtime keeps what the containers share. A single one is spared these mounts."""
+        template = self.desired.spec
+        has_several = len(template["containers"]) > 1 or template.get("initContainers")
+        is_shared = template.get("shareProcessNamespace") or (POD_RULES in template and has_several)
+        return self.surroundings.volumes_home / "shared" if is_shared else None
 
     @property
     def class_name(self) -> str:
@@ -223,10 +232,11 @@ def plan_instance(desired: DesiredInstance, surroundings: Surroundings) -> Insta
 
 
 def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
-    template = desired.spec
+    _check_names(desired, desired.spec["containers"], desired.spec.get("initContainers") or [])
+    variables = InstanceVariables(desired, names_of(desired), surroundings.node, surroundings.share)
+    template = variables.filled_template()
     containers, inits = template["containers"], template.get("initContainers") or []
-    _check_names(desired, containers, inits)
-    shared = _shared(desired, surroundings)
+    shared = _shared(replace(desired, spec=template), surroundings, variables)
     mounted = {str(mount["name"]) for one in (*containers, *inits) for mount in one.get("volumeMounts") or ()}
     secrets = [shared.volumes[str(named["name"])] for named in template.get("imagePullSecrets") or ()]
     total = _total(list(shared.limits.values()))
@@ -253,6 +263,7 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
         missing_class=class_of(template) if shared.runtime_class is None else "",
         datasets=datasets_of(template),
         of_the_machine=tuple(of_the_machine(template)),
+        template=template,
     )
 
 
@@ -265,7 +276,7 @@ def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any
         raise ValueError("the containers' names are invalid")
 
 
-def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
+def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: InstanceVariables) -> _Shared:
     template, requested = desired.spec, desired.resources.containers
     limits = {str(one["name"]): requested.get(str(one["name"]), ContainerResources()) for one in lasting(template)}
     volumes = volumes_of(
@@ -281,14 +292,12 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
     for name, volume in volumes.items():
         if volume.kind is VolumeKind.CLAIM and not volume.limit_bytes and not desired.own:
             volumes[name] = replace(volume, limit_bytes=1)  # the chain accepts the size 0, which would mean no limit
-    own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
-    others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
-    hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
-    if "hostname" in template and not is_dotted(hostname := str(template["hostname"])):
-        raise ValueError("its hostname is invalid")
-    names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
+    names = variables.names
     home, by_runtime = surroundings.network_home, surroundings.network_by_runtime
-    network = network_of(template, home, desired.namespace, names, own=desired.own, by_runtime=by_runtime)
+    network = network_of(template, home, desired.namespace, names.on_node, own=desired.own, by_runtime=by_runtime)
+    network = network and replace(network, pod_names=names.by_rules)
+    if template.get("shareProcessNamespace") and (template.get("hostPID") or datasets_of(template)):
+        raise ValueError("its containers cannot share their processes")
     if needing_isolation(template) and (network is None or template.get("hostIPC") or datasets_of(template)):
         raise ValueError("sysctls and the hosts of probes need namespaces of its own")
     has_loopback_only = network is None and home is not None and not by_runtime and not template.get("hostNetwork")
@@ -301,9 +310,9 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
         limits=limits,
         init_limits=_total([limits[str(container["name"])] for container in template["containers"]]),
         volumes=volumes,
-        hostname=hostname,
+        variables=variables,
         network=network,
-        hosts=HostsFile(surroundings.volumes_home, hostname, aliases_of(template)) if has_loopback_only else None,
+        hosts=HostsFile(surroundings.volumes_home, names.kernel, aliases_of(template)) if has_loopback_only else None,
         sidecars=[str(init["name"]) for init in template.get("initContainers") or () if is_sidecar(init)],
     )
 
@@ -353,18 +362,18 @@ def _without_gpus(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
-    desired, network, hostname = shared.desired, shared.network, shared.hostname
+    desired, network, hostname = shared.desired, shared.network, shared.variables.names.kernel
     node, log_paths = shared.surroundings.node, shared.surroundings.log_paths
     name = str(container["name"])
     limits = shared.limits.get(name, shared.init_limits)
     sidecar = shared.sidecars.index(name) + 1 if name in shared.sidecars else 0
     digest = _digest(container, limits, shared)
-    variables = {"HOSTNAME": hostname, **_number(desired), **_environment(desired, container, shared.surroundings, hostname)}
+    variables, as_kubelet = shared.variables.of(container), expands_as_kubelet(desired.spec)
     spec = ContainerSpec(
         id=container_id(desired.key, name),
         image=str(container["image"]),
-        command=expanded_words(_words(container.get("command")), variables),
-        args=expanded_words(_words(container.get("args")), variables),
+        command=expanded_words(_words(container.get("command")), variables, as_kubelet=as_kubelet),
+        args=expanded_words(_words(container.get("args")), variables, as_kubelet=as_kubelet),
         env=_without_gpus(variables),
         hostname=hostname,
         workdir=str(container.get("workingDir", "")),
@@ -376,6 +385,8 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         ports=network.published if network is not None else (),
         host_pid=bool(desired.spec.get("hostPID", False)),
         host_ipc=bool(desired.spec.get("hostIPC", False)),
+        shares_in=shared.shares_in,
+        processes_of=container_id(desired.key, PAUSE) if desired.spec.get("shareProcessNamespace") else "",
         runtime_class=shared.class_name,
         read_only_root=bool(container.get("readOnlyRootFilesystem", False)),
         **security_of(desired.spec, container)._asdict(),
@@ -414,25 +425,3 @@ def _words(value: Any) -> tuple[str, ...]:
     if isinstance(value, str):
         raise TypeError("a list of strings is expected, not a single string")
     return tuple(str(word) for word in value or ())
-
-
-def _number(desired: DesiredInstance) -> dict[str, str]:
-    """Which part of the work is its own, as programs of Kubernetes' indexed Jobs ask for it."""
-    ends = desired.spec.get("restartPolicy", RestartPolicy.ALWAYS) != RestartPolicy.ALWAYS
-    return {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends and not desired.spec.get("once") else {}
-
-
-def _environment(
-    desired: DesiredInstance, container: Mapping[str, Any], surroundings: Surroundings, hostname: str
-) -> dict[str, str]:
-    """The template's variables; the three of Veil's own cannot be replaced by it."""
-    key = desired.key
-    own = {
-        "VEIL_NODE": surroundings.node,
-        "VEIL_INSTANCE": instance_name(desired.workload, key.generation, key.replica),
-        "VEIL_NAMESPACE": desired.namespace,
-    }
-    given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
-    figures = asked((value for _, value in given), str(container["name"]), desired.resources.containers, surroundings.share)
-    named = {"metadata.name": desired.workload} if "hostname" in desired.spec else {}
-    return environment(given, {"HOSTNAME": hostname, **named, **addresses.FIELDS, **figures, **own}) | own

@@ -29,6 +29,7 @@ from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.durable import replacing
 from veil.errors import Forbidden, NotFound
 from veil.kube_rules.quantity import parse_bytes
+from veil.manifest.kubernetes.pods import POD_RULES
 from veil.runtime.locks import ThreadLocks
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
@@ -49,8 +50,8 @@ CLAIMS = "claims"
 PARTS = "parts"
 """Parts of volumes are mounted in this directory of an Instance."""
 
-FILE_MODE = 0o444
-"""The files of a config or secret have this mode, unless their template says otherwise."""
+FILE_MODE, KUBELET_FILE_MODE = 0o444, 0o644
+"""The files of a config or secret have the first mode, or with ``podRules`` the second, unless their template says otherwise."""
 
 
 NOWHERE = Path("/dev/null/nowhere")
@@ -167,7 +168,7 @@ def volumes_of(
             files=files,
             in_memory=in_memory,
             limit_bytes=limit,
-            file_mode=int(what.get("defaultMode", FILE_MODE)) & 0o777,
+            file_mode=int(what.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777,
             file_modes={str(file): int(mode) & 0o777 for file, mode in (what.get("modes") or {}).items()},
             read_only=is_of_files or bool(dataset) or bool(what.get("readOnly", False)),
             export=export,

@@ -5,6 +5,7 @@ Addresses and names come from templates and from the registry. What is none ends
 
 from ipaddress import ip_address
 
+from veil.kube_rules.pod_names import ALIASES_HEAD, HOSTS_HEAD
 from veil.wire.names import is_host_name
 
 LOOPBACK_HOSTS = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
@@ -16,3 +17,8 @@ def host_line(address: str, *names: str) -> str:
     if not names or not all(map(is_host_name, names)):
         raise ValueError("a host name is invalid")
     return f"{ip_address(address)}\t{' '.join(names)}\n"
+
+
+def kubelets_hosts(address: str, names: list[str], aliases: str) -> str:
+    """Returns the whole hosts file of a Pod; ``aliases`` are lines. Raises as :func:`host_line` does."""
+    return HOSTS_HEAD + host_line(address, *names).replace(" ", "\t") + (aliases and ALIASES_HEAD + aliases)

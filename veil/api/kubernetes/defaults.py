@@ -6,11 +6,13 @@ What is stored has no defaults inside lists (:mod:`veil.objects.canonical`), and
 from functools import cache
 from typing import Any
 
+from veil.kube_rules.selectors import dig
+from veil.manifest.kubernetes.pods import PROBES, is_bare
 from veil.manifest.schemas import Schema, schema
 from veil.services.addresses import usual
 from veil.types import Obj
 
-_PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
+_CONTEXT = "securityContext"
 
 
 def with_defaults(obj: Obj) -> Obj:
@@ -33,7 +35,16 @@ def with_defaults(obj: Obj) -> Obj:
     if "template" in spec:
         return {**obj, "spec": {**spec, "template": with_defaults(spec["template"])}}
     filled = {kind: [_container(one) for one in spec[kind]] for kind in ("containers", "initContainers") if kind in spec}
-    return {**obj, "spec": spec | filled}
+    context: Obj = {_CONTEXT: {}} if obj.get("kind") == "Pod" else {}  # `kubectl debug` crashes without one
+    return {**obj, "spec": context | spec | filled}
+
+
+def without_empty_context(new: Obj, live: Obj) -> Obj:
+    """Returns a single Pod's Workload without a securityContext that was only shown, so that the Pod does not run again."""
+    if dig(new, ["spec", "template", _CONTEXT]) != {} or not is_bare(live["spec"]) or _CONTEXT in live["spec"]["template"]:
+        return new
+    template = {name: value for name, value in new["spec"]["template"].items() if name != _CONTEXT}
+    return new | {"spec": new["spec"] | {"template": template}}
 
 
 def _rule(rule: Obj) -> Obj:
@@ -45,7 +56,7 @@ def _container(container: Obj) -> Obj:
     new = {"resources": {}, **container}
     if "ports" in new:
         new["ports"] = [_filled(port, fields["ports"]["items"]) for port in new["ports"]]
-    return new | {name: _filled(new[name], fields[name]) for name in _PROBES if name in new}
+    return new | {name: _filled(new[name], fields[name]) for name in PROBES if name in new}
 
 
 def _filled(value: Any, part: Schema) -> Any:

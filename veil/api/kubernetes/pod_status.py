@@ -8,6 +8,7 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from veil.kube_rules import ephemeral
 from veil.manifest.sidecars import is_sidecar
 from veil.types import Obj
 from veil.wire.peers.containers import OOM_KILLED
@@ -44,6 +45,7 @@ class PodStatus:
         address = next((one["address"] for one in self.status.get("containers", ()) if "address" in one), "")
         placed = {"containerStatuses": mains, "initContainerStatuses": inits, "startTime": self._start_time}
         placed |= {"podIP": address, "podIPs": address and [{"ip": address}]}
+        placed[ephemeral.STATUSES] = list(map(self._ephemeral, self.spec.get(ephemeral.FIELD, ())))
         return {
             "phase": "Running" if self._is_between_runs else _PHASES.get(self._phase, "Unknown"),
             "reason": self._reason,
@@ -145,6 +147,14 @@ class PodStatus:
             "lastState": _with_id(last, last_id),
             **({"containerID": run_id} if last or "waiting" not in state else {}),
         }
+
+    def _ephemeral(self, container: Obj) -> Obj:
+        implied = self._terminated(137, "Error") if self._phase in ENDED else {"waiting": {"reason": "ContainerCreating"}}
+        state, run_id = self._report(container).get("state") or implied, self._run_id(container, 0)
+        shown = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False, "restartCount": 0}
+        return (
+            shown | {"state": _with_id(state, run_id), "lastState": {}} | ({} if "waiting" in state else {"containerID": run_id})
+        )
 
     def _implied(self, container: Obj, *, is_step: bool) -> Obj:
         if is_step and self._is_initialised:

@@ -2,8 +2,10 @@
 
 import uuid
 
+from veil.api.kubernetes.ephemeral_specs import WRITTEN, ephemeral_of
 from veil.api.kubernetes.job_labels import uid_labels
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
+from veil.kube_rules import ephemeral
 from veil.manifest.fates.messages import fields_of
 from veil.manifest.kubernetes import deployments
 from veil.manifest.kubernetes.pods import pod_of
@@ -33,6 +35,8 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
         "volumes": [_volume(item, instance) for item in template.get("volumes") or []],
         **({"runtimeClassName": name} if (name := class_of(template)) else {}),
     }
+    if template and (added := ephemeral_of(instance, template)):
+        spec[ephemeral.FIELD] = added
     metadata = _metadata(instance, template) | (_owners(ran, revision) if template else {})
     metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
     shown = PodStatus(metadata["uid"], spec, status).shown()
@@ -76,6 +80,8 @@ def _metadata(instance: Obj, template: Obj) -> Obj:
     """With the template's labels and annotations, by which tools look for pods."""
     metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"} | {"uid": identity(instance)}
     marks, written = metadata.get("annotations") or {}, template.get("metadata") or {}
+    if WRITTEN in marks:
+        marks = metadata["annotations"] = {name: text for name, text in marks.items() if name != WRITTEN}
     if BEGUN_ANEW in marks:
         metadata["creationTimestamp"] = f"{marks[BEGUN_ANEW][:19]}Z"
     if ENDING_SINCE in marks:

@@ -12,17 +12,19 @@ from veil.api.access.guard import PERMIT
 from veil.api.access.pod_security import PodSecurity
 from veil.api.kinds import POD
 from veil.api.kubernetes.scales import change_of, scale_of
+from veil.api.routes import ephemeral_containers
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import SUCCESS, not_allowed, reply
 from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.status import Rejected
 from veil.api.streams import execs, forwards, logs, uplinks
-from veil.api.streams.attach import attach
+from veil.api.streams.attach import attach, attach_with_input, has_input
 from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
 from veil.api.verbs import patched
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
+from veil.kube_rules import ephemeral
 from veil.kube_rules.selectors import dig
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.types import Obj
@@ -50,6 +52,8 @@ class Subresources:
             return await self._preview(request, target)
         if target.subresource in SPOKEN:
             return await self._speak(request, target)
+        if target.subresource == ephemeral.SUBRESOURCE:
+            return await ephemeral_containers.answer(request, self._backend, target, self._entered(target))
         if target.subresource == "drain":
             return self._drain(request, target)
         if target.subresource == "evict":
@@ -92,11 +96,15 @@ class Subresources:
         except NotFound:
             return None
 
-    async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+    def _entered(self, target: RequestTarget) -> Obj:
+        """Returns the Instance into which the caller reaches. Raises Forbidden, NotFound."""
         rights.check_asks(self._caller, target.subresource)
         if guest := self._verbs.guest_of(self._caller, target):
             self._verbs.objects_for(self._caller).refuse_guest("Instance", target.namespace, guest["metadata"]["name"])
-        instance, user = self._instance(target), self._caller.person
+        return self._instance(target)
+
+    async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+        instance, user = self._entered(target), self._caller.person
         if target.subresource == "restart":
             if request.method != "POST":
                 raise not_allowed()
@@ -116,7 +124,10 @@ class Subresources:
         begin = partial(execs.run, self._sources.execs, instance, user)
         if target.subresource == "attach":
             reads_log = self._caller.may(action_on(replace(target, subresource="log"), "get"))
-            begin = partial(attach, self._sources.logs, instance, self._verbs.read(self._caller, target), reads_log=reads_log)
+            if has_input(pod := self._verbs.read(self._caller, target), request.query):
+                begin = partial(attach_with_input, self._sources.execs, instance, user)
+            else:
+                begin = partial(attach, self._sources.logs, instance, pod, reads_log=reads_log)
         return await execs.respond(request, begin, self._backend.closing, lambda: self._caller.visible(instance))
 
     async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:

@@ -2,12 +2,23 @@
 
 from collections.abc import AsyncIterator
 
-from veil.api.ports import LogSource
+from veil.api.ports import ExecSource, LogSource
 from veil.api.streams.execs import Query
 from veil.api.targets import is_true
 from veil.errors import InvalidInput
+from veil.kube_rules import ephemeral
 from veil.runtime.ports import ExecSession
 from veil.types import LogOptions, Obj
+
+
+def has_input(pod: Obj, query: Query) -> bool:
+    """True if the client sends input to an ephemeral container. No other can have any."""
+    names = [container["name"] for container in pod["spec"].get(ephemeral.FIELD, ())]
+    return is_true(query.get("stdin", "")) and query.get("container") in names
+
+
+async def attach_with_input(source: ExecSource, instance: Obj, user: str, query: Query) -> ExecSession:
+    return await source.attach(instance, query["container"], user=user)
 
 
 async def attach(source: LogSource, instance: Obj, pod: Obj, query: Query, *, reads_log: bool) -> ExecSession:

@@ -18,6 +18,8 @@ from veil.manifest.compose.ports import published
 from veil.manifest.compose.values import dns_name
 from veil.manifest.compose.variables import filled
 from veil.manifest.compose.volumes import written_folders
+from veil.manifest.kubernetes.pod_owners import CHOSEN_RULES
+from veil.manifest.kubernetes.pod_rules import VEIL, depends_on_rules
 from veil.manifest.parse import load
 from veil.manifest.values.located import Located, Path
 from veil.types import Obj
@@ -183,6 +185,8 @@ def _finished(draft: ServiceDraft) -> list[Converted]:
         kind, spec = "StatefulSet", {"serviceName": name, **spec}
     elif _has_what_one_alone_can_have(draft):
         spec["strategy"] = {"type": "Recreate"}
+    if depends_on_rules(template["spec"]):  # every cluster has these rules
+        draft.notes[CHOSEN_RULES] = VEIL
     version = "batch/v1" if kind == "Job" else "apps/v1"
     manifest = {
         "apiVersion": version,

@@ -65,7 +65,6 @@ NEEDS_KUBERNETES = (
 
 _NO_API = "containers get no token for an API"
 _NO_PRIORITY = "Veil stops no pod to make room"
-_HOST_NAME = "the host name is the pod's name"
 _NO_INPUT = "a container's own program gets no input or terminal: use exec"
 _OWN_PODS = "Veil counts the replicas of the workload, whatever their other labels"
 _HISTORY = "a node keeps 10 revisions"
@@ -76,10 +75,8 @@ _IGNORED: Mapping[str, tuple[Any, ...]] = {
     "DeploymentSpec.progressDeadlineSeconds": ("a rollout waits as long as it takes", (600,)),
     "DaemonSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
     "StatefulSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
-    "StatefulSetSpec.serviceName": ("each Service that selects the pods gives them names", always),
     "RollingUpdateStatefulSetStrategy.maxUnavailable": ("Veil replaces one replica after the other", (1, "1")),
     "JobSpec.manualSelector": ("a Job owns the pods of its template", (False,)),
-    "JobSpec.completionMode": ("every pod gets JOB_COMPLETION_INDEX", ("NonIndexed", "Indexed")),
     "JobSpec.podReplacementPolicy": ("a pod retries on its node, after it has ended", ("TerminatingOrFailed",)),
     "PodSpec.serviceAccountName": (_NO_API, ("default",)),
     "PodSpec.serviceAccount": (_NO_API, ("default",)),
@@ -90,9 +87,6 @@ _IGNORED: Mapping[str, tuple[Any, ...]] = {
     "PodSpec.priority": (_NO_PRIORITY, (0,)),
     "PodSpec.preemptionPolicy": (_NO_PRIORITY, ("PreemptLowerPriority",)),
     "PodSpec.readinessGates": ("Veil sets no such conditions: a pod is ready when its containers are",),
-    "PodSpec.hostname": (_HOST_NAME,),
-    "PodSpec.subdomain": ("each Service that selects the pods gives them names",),
-    "PodSpec.setHostnameAsFQDN": (_HOST_NAME, (False,)),
     "PodSpec.os": ("all nodes run Linux", ({"name": "linux"},)),
     "PodSpec.overhead": ("a node reserves what the containers ask for",),
     "PodSecurityContext.fsGroupChangePolicy": ("the node decides when it changes the owners of files", always),
@@ -121,6 +115,7 @@ _IGNORED: Mapping[str, tuple[Any, ...]] = {
 }
 
 _ONE_VALUE_IGNORED: Mapping[str, tuple[Any, ...]] = {
+    "JobSpec.completionMode": ("Kubernetes has only NonIndexed and Indexed", ("NonIndexed", "Indexed")),
     "PodSpec.dnsPolicy": ("with hostNetwork, programs resolve names as the machine does", _is_without_host_network),
 }
 """Veil honours the other values of these fields."""
@@ -137,16 +132,10 @@ _UNSUPPORTED: Mapping[str, tuple[Any, ...]] = {
     "JobSpec.maxFailedIndexes": ("once a pod has failed permanently, the Job has failed and its other pods stop: remove it",),
     "JobSpec.scheduling": (_NO_GROUPS,),
     "PodSpec.schedulingGroup": (_NO_GROUPS,),
-    "PodSpec.shareProcessNamespace": (
-        "containers of a pod share a network and volumes, not their processes: remove it, or run both programs in one container",
-        (False,),
-    ),
-    "PodSpec.ephemeralContainers": (
-        "use exec, a sidecar, or `kubectl debug --copy-to NAME --share-processes=false --profile legacy`",
-    ),
+    "PodSpec.ephemeralContainers": ("`kubectl debug` adds them to a pod that runs: remove them",),
     "PodSpec.resourceClaims": (_NO_DEVICES,),
     "PodSpec.resources": ("write the resources into each container",),
-    "PodSpec.hostnameOverride": (f"{_HOST_NAME}: remove it",),
+    "PodSpec.hostnameOverride": ("remove it, and write hostname, subdomain and setHostnameAsFQDN",),
     "PodSecurityContext.windowsOptions": (_NO_WINDOWS,),
     "PodSecurityContext.seLinuxChangePolicy": ("Veil sets no SELinux labels: remove it",),
     "SecurityContext.windowsOptions": (_NO_WINDOWS,),
@@ -212,7 +201,6 @@ _REFUSED: Mapping[str, tuple[Any, ...]] = {
     ),
     "Lifecycle.stopSignal": ("remove it, and send the signal from a preStop hook",),
     "EnvVarSource.fileKeyRef": ("read the file in the container's command, or use a ConfigMap",),
-    "VolumeMount.subPathExpr": ("write the folder's name as subPath",),
     "VolumeMount.recursiveReadOnly": ("remove it, and mount each file system below by itself, with readOnly", ("Disabled",)),
     "VolumeMount.bindMountOptions": ("a mount has only the option readOnly: remove them if that is enough",),
     **{f"Volume.{name}": (_MOUNT_IT,) for name in _NETWORK_VOLUMES},

@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import Any
 
+from veil.kube_rules import ephemeral
 from veil.kube_rules.selectors import dig
 from veil.manifest import schemas
 from veil.manifest.ending import ends
@@ -18,6 +19,9 @@ from veil.wire.names import NAME_MAX_CHARS, is_name_of
 
 VERSION = "v1"
 KIND = "Pod"
+
+OF_INSTANCE = ("nodeName", ephemeral.FIELD)
+"""A running Pod shows these fields, which its Workload lacks."""
 
 _DIGEST_CHARS = 10
 
@@ -74,7 +78,7 @@ def _of_template(metadata: object, pod: Obj) -> Obj:
     """Returns the labels and annotations that its programs ask for. All others can change while it runs."""
     if not isinstance(metadata, dict):
         return {}
-    paths, told = set(_field_paths(pod["spec"])), {}
+    paths, told = set(field_paths(pod["spec"])), {}
     affinity = pod["spec"].get("affinity")
     if pod["spec"].get(CONSTRAINTS) or (isinstance(affinity, dict) and affinity.get("podAntiAffinity")):
         paths.add("metadata.labels")  # its selectors are judged by them
@@ -94,7 +98,7 @@ def with_stored_labels(new: Obj, live: Obj) -> Obj:
         return new
     template, stored = new["spec"]["template"], live["spec"]["template"]
     labels, (wanted, before) = new["metadata"].get("labels") or {}, map(_labels_in, (template, stored))
-    is_same = set(_field_paths(template)) == set(_field_paths(stored)) and wanted.items() <= labels.items()
+    is_same = set(field_paths(template)) == set(field_paths(stored)) and wanted.items() <= labels.items()
     if wanted == before or not is_same or not before.items() <= labels.items():
         return new
     metadata = {part: texts for part, texts in (template.get("metadata", {}) | {"labels": before}).items() if texts}
@@ -106,15 +110,15 @@ def _labels_in(template: Obj) -> Obj:
     return dict((template.get("metadata") or {}).get("labels") or {})
 
 
-def _field_paths(part: Any) -> Iterator[str]:
+def field_paths(part: Any) -> Iterator[str]:
     if isinstance(part, list):
         for item in part:
-            yield from _field_paths(item)
+            yield from field_paths(item)
     elif isinstance(part, dict):
         for name, value in part.items():
             if name == "fieldPath" and isinstance(value, str):
                 yield value
-            yield from _field_paths(value)
+            yield from field_paths(value)
 
 
 def _ours(spec: Obj) -> None:
@@ -155,7 +159,7 @@ def running(workload: Obj, pod: Obj) -> Obj:
         **pod,
         "metadata": {name: value for name, value in pod["metadata"].items() if name not in ("ownerReferences", "finalizers")}
         | own,
-        "spec": {**written["spec"], "nodeName": pod["spec"]["nodeName"]},
+        "spec": written["spec"] | {name: pod["spec"][name] for name in OF_INSTANCE if name in pod["spec"]},
     }
 
 

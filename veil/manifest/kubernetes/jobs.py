@@ -37,7 +37,7 @@ OF_TEMPLATE = ("backoffLimit", *_OPTIONAL)
 IGNORED = ignored_in("JobSpec")
 """These fields of a Job change nothing here; each maps to what its author should know."""
 
-OWNER = PodOwner(BATCH_VERSION, KIND, IGNORED, kept=("selector",))
+OWNER = PodOwner(BATCH_VERSION, KIND, IGNORED, kept=("selector", "completionMode"))
 
 
 def holds(workload: Obj) -> bool:
@@ -131,6 +131,7 @@ def schema() -> Schema:
             },
             **{name: template[name] for name in _OPTIONAL},
             "ttlSecondsAfterFinished": fields["ttlSecondsAfterFinished"],
+            "completionMode": {"description": "Indexed: a pod's host name is JOB-INDEX. Every pod has JOB_COMPLETION_INDEX."},
             "suspend": fields["paused"],
             "selector": described("The pods that it owns: always those with its name.", {}),
         },

@@ -20,7 +20,7 @@ _FIELDS: Mapping[Path, str] = {
     ("httpGet", "host"): "HTTPGetAction.host",
     ("tcpSocket", "host"): "TCPSocketAction.host",
 }
-_WITH_FREE_NAMES = ("metadata", "volumes")
+_WITH_OTHER_NAMES = ("metadata", "volumes", "podRules")
 
 
 def is_once(workload: Obj) -> bool:
@@ -41,7 +41,7 @@ def once_fields(part: Any, path: Path = ()) -> Iterator[Path]:
     for step, value in below:
         if once_field(here := (*path, step)):
             yield from [here] if value else []
-        elif step not in _WITH_FREE_NAMES:
+        elif step not in _WITH_OTHER_NAMES:
             yield from once_fields(value, here)
 
 

@@ -49,6 +49,9 @@ always have a network.
 TOGETHER = "veil.dev/together"
 """Kubernetes' kinds have a Workload's ``together`` as this annotation."""
 
+CHOSEN_RULES = "veil.dev/pod-rules"
+"""This annotation chooses whether an object's pods run by Kubernetes' rules."""
+
 _LEFT_OUT = ""
 """The annotation has this value for a field that has a default here and is not in the Workload."""
 
@@ -229,7 +232,7 @@ def written_at(path: Path) -> Path:
     match path:
         case ("spec", "template", "metadata", *_):
             return path
-        case ("spec", "template", *rest):
+        case ("spec", "template", "podRules", *rest) | ("spec", "template", *rest):
             return _annotation(path) or ("spec", "template", "spec", *rest)
         case ("spec", "placement", ("nodeSelector" | "tolerations") as name, *rest):
             return ("spec", "template", "spec", name, *(rest if name == "nodeSelector" else ()))

@@ -27,7 +27,6 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
     "hostUsers": (True,),
     "dnsPolicy": ("ClusterFirst", "ClusterFirstWithHostNet", "Default"),
     "schedulerName": ("default-scheduler",),
-    "setHostnameAsFQDN": (False,),
     "shareProcessNamespace": (False,),
     "schedulingGates": ([],),
     "resourceClaims": ([],),
@@ -43,6 +42,19 @@ _CONTEXT, _READ_ONLY = "securityContext", "readOnlyRootFilesystem"
 NUMBER, OWN_NAME = "Number", "Name"
 """A template has the first ``identity`` if its programs know themselves by their replica's number, and the second if its only
 replica has the workload's name: that is a Pod without an owner."""
+
+PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
+
+POD_RULES = "podRules"
+"""A template with this field runs by Kubernetes' rules (:mod:`veil.manifest.kubernetes.pod_rules`). No pod shows it."""
+
+NAMING = ("hostname", "subdomain", "setHostnameAsFQDN")
+"""The translation only keeps these fields. The node that writes the object puts them into POD_RULES."""
+
+
+def expands_as_kubelet(template: Mapping[str, Any]) -> bool:
+    """True if each ``$$`` is one sign. The virtual node has done that for a Pod with ``once``."""
+    return POD_RULES in template and not template.get("once")
 
 
 def is_bare(spec: Obj) -> bool:
@@ -114,6 +126,7 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
     pod = dict(template["spec"])
     ignored = {part: tuple(one for one in IGNORED[part] if not (pod.get("once") and once_field((one,)))) for part in IGNORED}
     kept.pod = taken(pod, (*ignored["pod"], _STORED_ALONE, *(name for name, value in pod.items() if is_as_it_is(name, value))))
+    kept.pod |= taken(pod, tuple(name for name in NAMING if not (pod.get("once") and once_field((name,)))))
     own = own._replace(labels=metadata.get("labels") or {})
     placement, unheard = placement_of(pod, own)
     kept.pod |= unheard
@@ -172,6 +185,7 @@ def _in_capitals(names: Any) -> Any:
 def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> Obj:
     """Returns the pod of a valid Workload."""
     pod = {**template, **{name: value for name, value in kept.pod.items() if name not in PLACING}}
+    pod.pop(POD_RULES, None)
     for kind in ("containers", "initContainers"):
         if kind in pod:
             pod[kind] = [_shown_container(one, kept.containers.get(one["name"], {}), kept.pod) for one in pod[kind]]
@@ -205,7 +219,8 @@ def template_schema(workload: Schema) -> Schema:
     """Returns the fields of pods, made of the Workload's."""
     fields = workload["properties"]["spec"]["properties"]
     template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
-    metadata = template.pop("metadata")
+    metadata, rules = template.pop("metadata"), template.pop(POD_RULES)["properties"]
+    template |= {name: rules[name] for name in NAMING}
     for name in ("network", "fencing", "runtimeClass", "backoffLimit", "taskPool"):
         del template[name]
     for kind in ("containers", "initContainers"):

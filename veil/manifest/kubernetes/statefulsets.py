@@ -222,7 +222,7 @@ def schema() -> Schema:
             "selector": described("The pods that it owns: always those of its template.", {}),
             "podManagementPolicy": described(fields["parallel"]["description"], {}) | {"type": "string", "enum": [*_POLICIES]},
             "updateStrategy": described("Always from the highest number down, one after the other.", rolling),
-            "serviceName": {"type": "string", "description": "Stored and shown, without effect."},
+            "serviceName": {"type": "string", "description": "The pods' subdomain: the name of their headless Service."},
             TEMPLATES: {"type": "array", "description": claims, "items": {"type": "object"}},
             RETENTION: described("When Veil deletes the replicas' claims. By default it never does.", retention),
         }
@@ -238,6 +238,8 @@ def written_at(path: Path) -> Path:
             return ("spec", TEMPLATES, *rest)
         case ("spec", "claimsEndWithWorkload" | "claimsEndWithReplica" as field):
             return ("spec", RETENTION, next(name for name, ours in _RETENTION_FIELDS.items() if ours == field))
+        case ("spec", "template", "podRules", "subdomain"):
+            return ("spec", "serviceName")
         case ("spec", "partition"):
             return ("spec", "updateStrategy", "rollingUpdate", "partition")
         case ("spec", "parallel"):

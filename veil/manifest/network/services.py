@@ -11,11 +11,12 @@ from typing import NamedTuple, TypeVar
 
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes.deployments import deployment_of
-from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.kubernetes.pods import POD_RULES, is_bare
 from veil.manifest.network.label_index import LabelIndex, text_labels
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.sidecars import lasting
 from veil.types import LABEL_GENERATION, LABEL_REPLICA, LABEL_WORKLOAD, TEMPLATE_GENERATION, Obj
+from veil.wire.names import is_label
 from veil.wire.network_policies import Protocol
 
 K = TypeVar("K")
@@ -31,6 +32,10 @@ class WorkloadPorts(NamedTuple):
     workload: str
     targets: tuple[int, ...]
     udp_targets: tuple[int, ...] = ()
+    is_headless: bool = False
+    """True if the name stands for each of its pods, as a headless Service does in Kubernetes."""
+    hostname: str | None = None
+    """What its pods are called below that Service; None where they go by their numbers."""
 
 
 class PortCalled(NamedTuple):
@@ -154,12 +159,12 @@ def _selected(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) ->
             ports += [{"port": port} for port in sorted(own)]
         names = {one.name for one in called}
         called += sorted({one for name in selected for one in _called(workloads[name]) if one.name not in names})
-    behind = [
-        WorkloadPorts(
-            name, *(tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)
-        )
-        for name in selected
-    ]
+    behind = []
+    for name in selected:
+        tcp, udp = (tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)
+        behind.append(WorkloadPorts(name, tcp, udp))
+    if spec.get("clusterIP") == "None":
+        behind = [_headless(ports, workloads[ports.workload], service["metadata"]["name"]) for ports in behind]
     return Listed(
         name=str(service["metadata"]["name"]),
         ports=tuple(int(port["port"]) for port in wanted["TCP"]),
@@ -168,6 +173,16 @@ def _selected(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) ->
         udp_ports=tuple(int(port["port"]) for port in wanted["UDP"]),
         called=tuple(called),
         selected=tuple(selected),
+    )
+
+
+def _headless(ports: WorkloadPorts, workload: Obj, service: str) -> WorkloadPorts:
+    template = template_of(workload)
+    if not isinstance(rules := template.get(POD_RULES), dict):
+        return ports
+    hostname = str(template.get("hostname") or rules.get("hostname") or (ports.workload if is_bare(workload["spec"]) else ""))
+    return ports._replace(
+        is_headless=True, hostname=hostname if rules.get("subdomain") == service and is_label(hostname) else None
     )
 
 

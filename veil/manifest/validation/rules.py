@@ -146,7 +146,9 @@ def _bare(spec: dict[str, Any]) -> Iterator[Broken]:
 def _once(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
     template = spec["template"]
     if not template.get("once"):
-        yield from (((*path, *one), f"is not supported: {FATES[once_field(one)].why}") for one in once_fields(template))
+        for below in once_fields(template):
+            why = "write it below podRules" if below == ("hostname",) else FATES[once_field(below)].why
+            yield (*path, *below), f"is not supported: {why}"
         return
     if not is_bare(spec) or spec.get("parallelism") != 1:
         yield (*path, "once"), "is for a single Pod: remove it, or write the kind Pod"
@@ -241,6 +243,8 @@ def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
     for name, total in totals.items():
         if total > QUANTITY_MAX:
             yield (*path, "containers"), f"the containers ask for too much {name} together"
+    if template.get("shareProcessNamespace") and (template.get("hostPID") or datasets_of(template)):
+        yield (*path, "shareProcessNamespace"), "cannot be combined with hostPID or a dataset: remove it"
     yield from _size(template, path)
 
 
@@ -396,8 +400,11 @@ def _mounts(mounts: list[dict[str, Any]], known: dict[str, dict[str, Any]], path
         parts = mount["mountPath"].rstrip("/").split("/")
         if mount["name"] not in known:
             yield (*path, index, "name"), f'there is no volume "{mount["name"]}"'
-        if mount.get("subPath", "").startswith("/") or ".." in mount.get("subPath", "").split("/"):
-            yield (*path, index, "subPath"), 'must lead into the volume: no "/" at the start, and no ".."'
+        for name in ("subPath", "subPathExpr"):
+            if mount.get(name, "").startswith("/") or ".." in mount.get(name, "").split("/"):
+                yield (*path, index, name), 'must lead into the volume: no "/" at the start, and no ".."'
+        if "subPath" in mount and "subPathExpr" in mount:
+            yield (*path, index, "subPathExpr"), "cannot be combined with subPath: remove one of them"
         if ".." in parts or (parts[1:2] in (["proc"], ["sys"], ["dev"], []) and parts != ["", "dev", "shm"]):
             yield (*path, index, "mountPath"), 'must not have ".." in it, nor be below /proc, /sys or /dev (but /dev/shm)'
         if parts in places:
@@ -438,6 +445,7 @@ def _twice(names: list[str], path: Path) -> Iterator[Broken]:
 HARMLESS = {
     "IPC_LOCK": "the limit on locked memory stays the same",
     "SYS_NICE": "a container's share of the processors is what it asks for",
+    "SYS_PTRACE": "no container can trace a process",
     "SYS_RESOURCE": "a container's limits are what it asks for",
     "SYS_TIME": "containers can read the machine's clock, but cannot set it",
 }

@@ -9,7 +9,7 @@ from veil.agent.machine.use import Used
 from veil.agent.ports import InstanceRunner, UseMeter
 from veil.errors import NotFound
 from veil.runtime.ports import ExecSession
-from veil.types import LogOptions, ObjectId, ReplicaKey
+from veil.types import LogOptions, Obj, ObjectId, ReplicaKey
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 
@@ -41,6 +41,12 @@ class PresentReplicas:
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
         return await self._sessions.open_exec(self._present(key), container, command, tty=tty)
+
+    async def add_ephemeral(self, key: ReplicaKey, container: Obj) -> None:
+        await self._sessions.add_ephemeral(self._present(key), container)
+
+    async def attach(self, key: ReplicaKey, container: str) -> ExecSession:
+        return await self._sessions.attach(self._present(key), container)
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
         return self._sessions.restart(self._present(key), grace_s=grace_s)

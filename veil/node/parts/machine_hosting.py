@@ -14,6 +14,7 @@ from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, Measured
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.pressure import Pressure
 from veil.agent.machine.use import Measuring
+from veil.agent.pause import can_pause
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes import guest_claims, guest_disk
 from veil.agent.volumes.data_directories import DataDirectories, KeptData
@@ -182,6 +183,8 @@ class MachineHosting:
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         if Feature.UPLINK in needs.features and self.services is None:
+            return False
+        if Feature.SHARED_PROCESSES in needs.features and not can_pause(self._runtime):
             return False
         return self._grants.has(workload, needs)
 

@@ -13,10 +13,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
+import msgspec
+
 from veil.access.access import Access
 from veil.agent.ports import SessionSource
 from veil.client.answers import error_of_class
-from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
+from veil.errors import Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.instances.holders import Holders
@@ -30,6 +32,8 @@ from veil.wire.peers.execs import (
     ERROR_MAX_CHARS,
     EXEC_CHUNK_MAX_BYTES,
     USER_MAX_CHARS,
+    AttachOpen,
+    EphemeralAdd,
     ExecInput,
     ExecNext,
     ExecOpen,
@@ -45,6 +49,8 @@ log = logging.getLogger(__name__)
 OPEN = "exec-open/1"
 PORT = "port-open/1"
 RESTART = "restart-one/1"
+EPHEMERAL = "ephemeral-add/1"
+ATTACH = "attach-open/1"
 INPUT = "exec-input/1"
 NEXT = "exec-next/1"
 SESSION_IDLE_S = 30.0
@@ -96,6 +102,8 @@ class MeshExecs:
             (OPEN, self._serve_open),
             (PORT, self._serve_port),
             (RESTART, self._serve_restart),
+            (EPHEMERAL, self._serve_ephemeral),
+            (ATTACH, self._serve_attach),
             (INPUT, self._serve_input),
             (NEXT, self._serve_next),
         ):
@@ -150,6 +158,26 @@ class MeshExecs:
         await _ask(self._mesh, peer, RESTART, self._named(question, user, peer))
         return _Remote(self._mesh, peer, question.session)
 
+    async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
+        """Has the Instance's holder start a further container. Raises as :meth:`open_exec` does."""
+        peer, key = await self._host_of(instance, EPHEMERAL), replica_of(instance)
+        if peer == self._identity.peer_id:
+            await self._sessions.add_ephemeral(key, container)
+            return
+        feature = compatibility.EPHEMERAL_CONTAINERS
+        if any(member.peer == peer and not knows(feature, member.metadata) for member in self._mesh.members()):
+            raise InvalidInput(f"the pod's node runs a release before {feature.version}", hint="use `kubectl exec`")
+        await _ask(self._mesh, peer, EPHEMERAL, self._named(EphemeralAdd(*key, msgspec.json.encode(container)), user, peer))
+
+    async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
+        """Attaches to an ephemeral container's program. Raises as :meth:`open_exec` does."""
+        peer, key = await self._host_of(instance, ATTACH), replica_of(instance)
+        if peer == self._identity.peer_id:
+            return await self._sessions.attach(key, container)
+        question = AttachOpen(self._random.bytes(16), *key, container)
+        await _ask(self._mesh, peer, ATTACH, self._named(question, user, peer))
+        return _Remote(self._mesh, peer, question.session)
+
     async def _host_of(self, instance: Obj, protocol: str) -> PeerId:
         """Returns the Instance's holder. For an Instance that is shown here, this node's own agent knows whether it is."""
         own = self._identity.peer_id
@@ -198,7 +226,27 @@ class MeshExecs:
 
         return await self._keep(question.session, peer, key, begin())
 
-    def _admit(self, request: str, peer: PeerId, question: ExecOpen | PortOpen | RestartOne) -> ReplicaKey:
+    async def _serve_ephemeral(self, peer: PeerId, payload: bytes) -> ExecOutput:
+        question, user = _with_user(payload, EphemeralAdd)
+        key = ReplicaKey(ObjectId(question.object_id), Generation(question.generation), question.replica)
+        self._access.check(EPHEMERAL, peer, key.namespace_id)
+        log.info("%s adds a container to %s", peer_id_text(peer), key.text)
+        self._note(peer, key, "ephemeralcontainers", user)
+        try:
+            container = msgspec.json.decode(question.container, type=Obj)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            raise InvalidInput("the ephemeral container is malformed") from error
+        await self._sessions.add_ephemeral(key, container)
+        return ExecOutput()
+
+    async def _serve_attach(self, peer: PeerId, payload: bytes) -> ExecOutput:
+        question, user = _with_user(payload, AttachOpen)
+        key = self._admit(ATTACH, peer, question)
+        log.info("%s attaches to a container of %s", peer_id_text(peer), key.text)
+        self._note(peer, key, "attach", user)
+        return await self._keep(question.session, peer, key, self._sessions.attach(key, question.container))
+
+    def _admit(self, request: str, peer: PeerId, question: ExecOpen | PortOpen | RestartOne | AttachOpen) -> ReplicaKey:
         """The replica that is meant, with a place for its session. Raises Forbidden, AlreadyExists, LimitExceeded."""
         wanted = ObjectId(question.object_id)
         self._access.check(request, peer, namespace_of(wanted))

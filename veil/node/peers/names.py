@@ -11,7 +11,7 @@ from functools import partial
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.network.network_policies import PolicyTable
 from veil.manifest.network.service_faults import ServiceFault, fault_of
-from veil.manifest.network.services import Listed, NameTable, opens_unlisted
+from veil.manifest.network.services import Listed, NameTable, WorkloadPorts, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
 from veil.node.instances.holders import Holders
 from veil.node.instances.replicas import object_of
@@ -29,6 +29,7 @@ from veil.wire.peers.services import (
     SERVICE_PORTS_MAX,
     SERVICE_WORKLOADS_MAX,
     SERVICES_MAX,
+    HeadlessWorkload,
     NamedService,
     PortName,
     PreparedAnswer,
@@ -203,16 +204,13 @@ class KnownNames:
             ports=one.ports[:SERVICE_PORTS_MAX],
             udp_ports=one.udp_ports[:SERVICE_PORTS_MAX],
             named=tuple(PortName(name=port.name, protocol=port.protocol, port=port.port) for port in one.called[:NAMED_MAX]),
-            workloads=tuple(
-                ServiceWorkload(
-                    name=behind.workload,
-                    targets=behind.targets[:SERVICE_PORTS_MAX],
-                    udp_targets=behind.udp_targets[:SERVICE_PORTS_MAX],
-                    ready=self.ready(object_id(namespace, behind.workload), one.unready),
-                )
-                for behind in one.workloads[:SERVICE_WORKLOADS_MAX]
-            ),
+            workloads=tuple(self._workload(namespace, behind, one.unready) for behind in one.workloads[:SERVICE_WORKLOADS_MAX]),
         )
+
+    def _workload(self, namespace: str, behind: WorkloadPorts, unready: bool) -> ServiceWorkload:
+        ready = self.ready(object_id(namespace, behind.workload), unready)
+        fields = behind.workload, behind.targets[:SERVICE_PORTS_MAX], behind.udp_targets[:SERVICE_PORTS_MAX], ready
+        return HeadlessWorkload(*fields, behind.hostname) if behind.is_headless else ServiceWorkload(*fields)
 
     def find(self, namespace: NamespaceId, name: str) -> Listed | None:
         """Returns what the name leads to, as of LISTED_S ago at most."""

@@ -13,7 +13,7 @@ from veil.services.differences import differences
 from veil.services.state import Replica, Service, ServiceBackend
 from veil.types import LABEL_WORKLOAD, Obj, PeerId
 from veil.wire.objects import object_id
-from veil.wire.peers.services import NamedService
+from veil.wire.peers.services import HeadlessWorkload, NamedService
 
 
 class ServiceTable:
@@ -106,6 +106,8 @@ class ServiceTable:
                     udp_targets=of.udp_targets,
                     ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in of.ready),
                     ranks=self._ranks.get((one.name, of.name), 0),
+                    is_headless=isinstance(of, HeadlessWorkload),
+                    hostname=of.hostname if isinstance(of, HeadlessWorkload) else None,
                 )
                 for of in one.workloads
             ),

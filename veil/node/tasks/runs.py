@@ -97,7 +97,7 @@ def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore) -> TaskOrder
         generation=run["spec"]["generation"],
         replica=run["spec"]["replica"],
         template=body,
-        resources=encode(Resources(containers=resources.containers)),
+        resources=encode(Resources(containers=resources.containers, written=resources.written)),
     )
 
 

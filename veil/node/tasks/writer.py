@@ -20,7 +20,7 @@ from veil.rollout.instance import desired_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
 from veil.types import Obj, rfc3339
 from veil.wire.codec import sha256
-from veil.wire.compatibility import TASK_POOLS
+from veil.wire.compatibility import TASK_POOLS, ReleaseFeature
 from veil.wire.peers.tasks import GENERATIONS
 
 PODS_MAX = 10_000
@@ -39,6 +39,9 @@ class TaskWriter:
         self._records = tasks.records
         self.undelete = writer.undelete
         self.cordon = writer.cordon
+
+    def has(self, feature: ReleaseFeature) -> bool:
+        return self._writer.has(feature)
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         if not self._pool_for(wanted, live):

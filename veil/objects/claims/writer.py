@@ -34,6 +34,7 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Obj, namespace_of
 from veil.wire import compatibility
+from veil.wire.compatibility import ReleaseFeature
 from veil.wire.forms import least_version_hint
 from veil.wire.objects import KINDS, namespace_id
 from veil.wire.policy import least_version_in, reads_extensible
@@ -68,6 +69,9 @@ class ClaimWriter:
         self.undelete = Undeleting(store, projection, contents, write=self.write, writer=writer).undelete
 
     # writing
+
+    def has(self, feature: ReleaseFeature) -> bool:
+        return self._writer.has(feature)
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Raises what :meth:`apply` would raise before it sends anything."""

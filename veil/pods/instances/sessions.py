@@ -16,7 +16,7 @@ from veil.pods.instances.workloads import InstanceWorkloads
 from veil.pods.kinds import PODS
 from veil.pods.namespace import KubernetesNamespace
 from veil.runtime.ports import ExecSession
-from veil.types import Clock, LogOptions, ReplicaKey
+from veil.types import Clock, LogOptions, Obj, ReplicaKey
 
 
 class PodSessions:
@@ -81,6 +81,12 @@ class PodSessions:
         if name not in names:
             raise _which_of(names)
         return await PodCommand.open(self._namespace.config, self._pod_of(key, name), name, command, tty=tty)
+
+    async def add_ephemeral(self, key: ReplicaKey, container: Obj) -> None:
+        raise InvalidInput("a Kubernetes member starts no ephemeral container", hint="use `kubectl exec`, or --copy-to")
+
+    async def attach(self, key: ReplicaKey, container: str) -> ExecSession:
+        raise InvalidInput("the container has no input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
         """Ends the Instance and starts it again in a new pod. What is given back ends when the old one has. Raises NotFound."""

@@ -10,6 +10,7 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.agent.volumes.directories import VolumeKind
 from veil.errors import Forbidden
+from veil.manifest.kubernetes.pods import expands_as_kubelet
 from veil.manifest.runtime_class import class_of
 from veil.pods.objects.claims import CLAIMS_GROUP
 from veil.pods.objects.figures import resources_of
@@ -45,7 +46,7 @@ class PodWriter:
 
         Raises Forbidden; KeyError, TypeError, ValueError.
         """
-        template, plan, surroundings = self.desired.spec, self.plan, self.surroundings
+        template, plan, surroundings = self.plan.template, self.plan, self.surroundings
         volumes = PodVolumes(plan, self.values)
         inits = zip(plan.inits, template.get("initContainers") or (), strict=True)
         containers = zip(plan.containers, template["containers"], strict=True)
@@ -55,7 +56,8 @@ class PodWriter:
             "containers": [self._container(planned, given, volumes) for planned, given in containers],
             "volumes": volumes.all(),
             "imagePullSecrets": [{"name": logins}] if logins else [],
-            "hostname": plan.containers[0].spec.hostname,
+            "hostname": plan.containers[0].spec.hostname.partition(".")[0],  # a subdomain would show the cluster's own namespace
+            **({"shareProcessNamespace": True} if template.get("shareProcessNamespace") else {}),
             "hostAliases": _aliases(template),
             "dnsPolicy": "None",  # the cluster's own DNS would tell the names of the organisation's services
             "dnsConfig": {"nameservers": [LOOPBACK.own]},
@@ -105,8 +107,8 @@ class PodWriter:
         fields = {
             "name": planned.name,
             **image_of(planned, self.surroundings.pins, own=self.plan.own),
-            "command": words_of(given.get("command") or (), spec.env),
-            "args": words_of(given.get("args") or (), spec.env),
+            "command": words_of(given.get("command") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
+            "args": words_of(given.get("args") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
             "workingDir": spec.workdir,
             "env": env_of(planned, self.values, node_address=node_address),
             "resources": self._resources(planned),

@@ -38,7 +38,7 @@ def _lacking(needs: MachineNeeds, settings: KubernetesSettings, own: bool, regis
             yield from () if settings.storage_classes else ("a claim",)
         elif feature == Feature.NO_PULL:
             yield from () if own else ("imagePullPolicy Never for an image of a registry",)
-        else:
+        elif feature != Feature.SHARED_PROCESSES:
             yield _NEVER_GIVEN.get(feature, "a feature of a later version of Veil")
     if not own and not all(is_open_to_all(registry, registry_hosts) for registry in needs.registries):
         yield "an image of a registry that is not in VEIL_REGISTRY_HOSTS"

@@ -69,14 +69,14 @@ def _stored(text: str, values: SecretValues) -> Obj:
     return {"valueFrom": {"secretKeyRef": {"name": values.name, "key": values.add(text.encode())}}} if text else {"value": ""}
 
 
-def words_of(words: Iterable[object], variables: Collection[str]) -> list[str]:
+def words_of(words: Iterable[object], variables: Collection[str], *, as_kubelet: bool = False) -> list[str]:
     """Returns a template's command or arguments for a kubelet that knows ``variables``. Raises ValueError."""
     marks = {name: f"\0{name}\0" for name in variables}
-    return [_word(str(word), marks) for word in words]
+    return [_word(str(word), marks, as_kubelet) for word in words]
 
 
-def _word(word: str, marks: Mapping[str, str]) -> str:
+def _word(word: str, marks: Mapping[str, str], as_kubelet: bool) -> str:
     if "\0" in word:
         raise ValueError("an argument is invalid")
-    pieces = expanded(word, marks).split("\0")
+    pieces = expanded(word, marks, as_kubelet=as_kubelet).split("\0")
     return "".join(f"$({piece})" if index % 2 else escaped(piece) for index, piece in enumerate(pieces))

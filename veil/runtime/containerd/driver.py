@@ -30,6 +30,7 @@ from veil.loops import kept_up
 from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd import events as event_stream
 from veil.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable
+from veil.runtime.containerd.consoles import TaskConsoles
 from veil.runtime.containerd.execution import execute
 from veil.runtime.containerd.images.layers import with_layer_in
 from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
@@ -50,8 +51,11 @@ from veil.runtime.containerd.records import (
     EMPTY,
     LAYER,
     MANIFEST,
+    PROCESSES_OF,
+    SHARES_IN,
     STARTED,
     STDERR,
+    STDIN,
     STDOUT,
     STOP_SIGNAL,
     limits_of,
@@ -62,6 +66,7 @@ from veil.runtime.containerd.records import (
 )
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.sessions import open_session
+from veil.runtime.containerd.sharing import SharedNamespaces
 from veil.runtime.containerd.shims import bury, remove_bundle
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import Task, Tasks, spec_any
@@ -160,6 +165,8 @@ class ContainerdRuntime:
         self._snapshots = Snapshots(self._connection, self._snapshotter, self._image_max_bytes)
         self._images = ContainerdImages(self._connection, self._snapshots, self._registries)
         self._tasks = Tasks(self._connection)
+        self._shared = SharedNamespaces(self._connection, self._tasks, self._socket.parent / "veil-joined" / self._namespace)
+        self._consoles = TaskConsoles(self._socket.parent / "veil-consoles" / self._namespace)
         self._users = ImageUsers(self._connection, self._snapshots)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
@@ -195,6 +202,7 @@ class ContainerdRuntime:
         return not reason
 
     async def close(self) -> None:
+        self._consoles.close()
         if self._renewing is not None:
             self._renewing.cancel()
             await asyncio.gather(self._renewing, return_exceptions=True)
@@ -274,6 +282,8 @@ class ContainerdRuntime:
         async with self._locks[check_id(id)]:
             self._ready.pop(id, None)
             await self._remove_task(id)
+            self._shared.forget(id)
+            self._consoles.forget(id)
             await asyncio.to_thread(clear, self._mounts / id)
             if self._views is not None:
                 await asyncio.to_thread(self._views.forget, id)
@@ -294,6 +304,10 @@ class ContainerdRuntime:
         record = await self._get_record(id)
         await self._running(id)
         return await open_session(self._tasks, id, self._launches.process_of(id, json.loads(record.spec.value)), command, tty=tty)
+
+    async def attach(self, id: str) -> ExecSession:
+        await self._running(id)
+        return self._consoles.attach(self._tasks, id)
 
     async def open_socket(self, id: str) -> socket.socket:
         await self._get_record(id)
@@ -364,6 +378,7 @@ class ContainerdRuntime:
 
     async def list(self) -> list[Container]:
         answer, tasks = await asyncio.gather(self._call("containers", "List"), self._tasks.list())
+        await self._shared.thaw_left(answer.containers, tasks)
         return [self._view(record, tasks.get(record.id)) for record in answer.containers]
 
     def _view(self, record: Any, task: Task | None) -> Container:
@@ -377,11 +392,13 @@ class ContainerdRuntime:
             spec = replace(spec, memory_bytes=spec.memory_bytes + runs.overhead_bytes)
         image = await self._images.get(spec.image)
         user = await self._user(spec, image)
+        spec, may_be_inside = await self._shared.joining(replace(spec, shares_in=None) if runs.own_kernel else spec)
         runtime = runtime_spec(spec, image.config, user, f"{self._groups.group_of(spec)}/{spec.id}", self._groups.room_of(spec))
+        runtime = self._shared.add_to(runtime, spec)
         runtime["process"]["rlimits"] += self._rlimits
         if self._views is not None and not runs.own_kernel and not spec.host_pid:
             runtime = self._views.add_to(runtime, spec, is_runc=runs.is_runc)
-        if self._user_namespaces and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
+        if self._user_namespaces and may_be_inside and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
             runtime = inside(runtime, self._mounts / spec.id)
         empty = ",".join(key for key, value in spec.labels.items() if not value)
         own = {STDOUT: str(spec.stdout), STDERR: str(spec.stderr), CHAIN: image.chain, MANIFEST: image.digest, EMPTY: empty}
@@ -395,6 +412,9 @@ class ContainerdRuntime:
                 STOP_SIGNAL: str(image.config.get("StopSignal") or ""),
                 CLASS: spec.runtime_class,
                 LAYER: str(spec.layer or ""),
+                SHARES_IN: str(spec.shares_in or ""),
+                PROCESSES_OF: spec.processes_of,
+                STDIN: "yes" if spec.stdin else "",
             },
             snapshotter=self._snapshotter,
             snapshot_key=spec.id,
@@ -469,6 +489,11 @@ class ContainerdRuntime:
             raise Conflict(
                 f"the runtime class {found.name} gives containers no GPU and no other device", hint="choose another runtime class"
             )
+        if found.own_kernel and spec.processes_of:
+            raise Conflict(
+                f"containers of the runtime class {found.name} cannot share their processes",
+                hint="leave out shareProcessNamespace and --target",
+            )
         if found.own_kernel and (spec.host_pid or spec.host_ipc):
             raise Conflict(
                 f"the runtime class {found.name} cannot share the machine's processes or memory",
@@ -520,22 +545,24 @@ class ContainerdRuntime:
         Where containerd was killed, too, it can forget the task's directory, which would be in the way for ever.
         """
         id, logs = record.id, (Path(record.labels[STDOUT]), Path(record.labels[STDERR]))
-        try:
-            await self._create_task_cleanly(record, mounts, logs)
-        except BundleLeft as left:
-            await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
-            await asyncio.to_thread(remove_bundle, left.bundle, self._namespace, id)
-            await self._create_task_cleanly(record, mounts, logs)
+        async with self._shared.creating(record):
+            try:
+                await self._create_task_cleanly(record, mounts, logs)
+            except BundleLeft as left:
+                await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
+                await asyncio.to_thread(remove_bundle, left.bundle, self._namespace, id)
+                await self._create_task_cleanly(record, mounts, logs)
 
     async def _create_task_cleanly(self, record: Any, mounts: Any, logs: tuple[Path, Path]) -> None:
         spec = json.loads(record.spec.value)
         launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name)
+        files = self._consoles.files(record.id, logs, stdin=bool(record.labels.get(STDIN)), tty=spec["process"]["terminal"])
         root = await asyncio.to_thread(self._lay, record, spec, mounts, logs)
         try:
             async for attempt in _while_cleaning_up():
                 with attempt, self._groups.starting(spec["linux"]["cgroupsPath"]):
                     pid = await self._tasks.create(
-                        record.id, root, *logs, with_owner(record.runtime, root_outside(spec)), launcher=launcher
+                        record.id, root, files, with_owner(record.runtime, root_outside(spec)), launcher=launcher
                     )
         finally:
             await asyncio.to_thread(clear, self._mounts / record.id)

@@ -24,6 +24,9 @@ containerd drops those."""
 LAYER = _OWN + "layer"
 """This label names the directory of a writable layer that is not in the container's snapshot."""
 
+SHARES_IN, PROCESSES_OF, STDIN = (_OWN + name for name in ("shares-in", "processes-of", "stdin"))
+"""These labels have the specification's fields of the same names."""
+
 _RUNC_OPTIONS = "containerd.runc.v1.Options"
 
 

@@ -15,6 +15,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from veil.errors import ContainerFailed
+from veil.kube_rules.pod_names import KERNEL_NAME_MAX_CHARS
 from veil.runtime.containerd.isolation.apparmor import apparmor_profile
 from veil.runtime.containerd.isolation.proc_files import processors
 from veil.runtime.containerd.isolation.seccomp import default_profile
@@ -82,7 +83,7 @@ def runtime_spec(
     namespaces = [{"type": kind} for kind in ("pid", "ipc", "mount", "uts", "cgroup") if not shared.get(kind)] + _network(spec)
     masked = [name for name in _MASKED if not (spec.host_pid and name in _FIGURES)]
     mounts = [
-        *(_MACHINES_SHM if spec.host_ipc and one["destination"] == _SHM else one for one in _MOUNTS),
+        *(_MACHINES_SHM if spec.host_ipc and one["destination"] == SHM else one for one in _MOUNTS),
         *((_RUN,) if spec.read_only_root else ()),
         *(NAME_FILES if host else ()),
         *_image_volumes(image, spec, user.uid, user.gid),
@@ -94,7 +95,7 @@ def runtime_spec(
         "ociVersion": "1.0.2",
         "process": _process(spec, image, user, room),
         "root": {"path": "rootfs", "readonly": spec.read_only_root},
-        "hostname": (spec.hostname or spec.id)[:MAX_HOSTNAME_CHARS],
+        "hostname": spec.hostname[:KERNEL_NAME_MAX_CHARS] or spec.id[:MAX_HOSTNAME_CHARS],
         "mounts": mounts,
         "linux": {
             "cgroupsPath": cgroup,
@@ -149,7 +150,7 @@ def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User, room: Cg
         raise ContainerFailed(f"container {spec.id}: neither the container nor its image names a command", hint="set command")
     capabilities = list(CAPABILITIES if spec.capabilities is None else spec.capabilities)
     return {
-        "terminal": False,
+        "terminal": spec.tty,
         "user": {"uid": user.uid, "gid": user.gid, "additionalGids": list(user.additional_gids)},
         "args": entrypoint + arguments,
         "env": _environment([_DEFAULT_PATH, *_threads(spec.cpu_milli or room.cpu_milli), *(image.get("Env") or [])], spec.env),
@@ -210,18 +211,18 @@ def _mount(destination: str, kind: str, source: str, *options: str) -> dict[str,
     return {"destination": destination, "type": kind, "source": source, "options": list(options)}
 
 
-_SHM = "/dev/shm"  # noqa: S108 - where programs look for it
+SHM = "/dev/shm"  # noqa: S108 - where programs look for it
 _MOUNTS = (
     _mount("/proc", "proc", "proc", "nosuid", "noexec", "nodev"),
     _mount("/dev", "tmpfs", "tmpfs", "nosuid", "strictatime", "mode=755", "size=65536k"),
     _mount("/dev/pts", "devpts", "devpts", "nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"),
-    _mount(_SHM, "tmpfs", "shm", "nosuid", "noexec", "nodev", "mode=1777", "size=65536k"),
+    _mount(SHM, "tmpfs", "shm", "nosuid", "noexec", "nodev", "mode=1777", "size=65536k"),
     _mount("/dev/mqueue", "mqueue", "mqueue", "nosuid", "noexec", "nodev"),
     _mount("/sys", "sysfs", "sysfs", "nosuid", "noexec", "nodev", "ro"),
     _mount("/sys/fs/cgroup", "cgroup", "cgroup", "nosuid", "noexec", "nodev", "relatime", "ro"),
 )
 """Java, Node and others read their own limits below /sys/fs/cgroup."""
-_MACHINES_SHM = _mount(_SHM, "bind", _SHM, "rbind", "rprivate", "nosuid", "noexec", "nodev")
+_MACHINES_SHM = _mount(SHM, "bind", SHM, "rbind", "rprivate", "nosuid", "noexec", "nodev")
 _RUN = _mount("/run", "tmpfs", "tmpfs", "nosuid", "strictatime", "mode=755", "size=65536k")
 """Only where the root cannot be written: what an image has in /run is its programs' own."""
 NAME_FILES = tuple(_mount(path, "bind", path, "rbind", "ro") for path in ("/etc/resolv.conf", "/etc/hosts"))

@@ -7,7 +7,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from veil.errors import ContainerFailed, NotFound
 from veil.runtime.containerd.connection import CALL_DEADLINE_S, ContainerdConnection
@@ -19,11 +19,12 @@ WAIT_MARGIN_S = 5.0
 """How much longer than the caller's own timeout a wait may hang."""
 
 _SPEC_TYPE = "types.containerd.io/opencontainers/runtime-spec/1/"
+_PAUSED = 4
 _STATES = {
     1: ContainerState.CREATED,
     2: ContainerState.RUNNING,
     3: ContainerState.EXITED,
-    4: ContainerState.RUNNING,
+    _PAUSED: ContainerState.RUNNING,
     5: ContainerState.RUNNING,
 }
 """containerd.v1.types.Status; PAUSED and PAUSING are running: their process is there."""
@@ -38,6 +39,15 @@ class Task:
     pid: int
     exit_code: int
     finished_s: float
+    is_frozen: bool = False
+
+
+class TaskFiles(NamedTuple):
+    """Holds where a task reads and writes. One without ``stderr`` has a terminal."""
+
+    stdout: Path
+    stderr: Path | None
+    stdin: Path | None = None
 
 
 class Tasks:
@@ -55,7 +65,7 @@ class Tasks:
     async def list(self) -> dict[str, Task]:
         return {process.id: _task(process) for process in (await self._call("List")).tasks}
 
-    async def create(self, id: str, mounts: Any, stdout: Path, stderr: Path, options: Any, *, launcher: str = "") -> int:
+    async def create(self, id: str, mounts: Any, files: TaskFiles, options: Any, *, launcher: str = "") -> int:
         """Make the container's process, not yet started, and give its pid; plain paths of existing files are appended to.
 
         ``options`` are its shim's; None for what its record says. containerd starts a ``launcher`` in the shim's place.
@@ -65,8 +75,10 @@ class Tasks:
             deadline_s=START_DEADLINE_S,
             container_id=id,
             rootfs=mounts,
-            stdout=str(stdout),
-            stderr=str(stderr),
+            stdin=str(files.stdin or ""),
+            stdout=str(files.stdout),
+            stderr=str(files.stderr or ""),
+            terminal=files.stderr is None,
             options=options,
             runtime_path=launcher,
         )
@@ -74,6 +86,12 @@ class Tasks:
 
     async def start(self, id: str, exec_id: str = "") -> int:
         return int((await self._call("Start", deadline_s=START_DEADLINE_S, container_id=id, exec_id=exec_id)).pid)
+
+    async def pause(self, id: str) -> None:
+        await self._call("Pause", container_id=id)
+
+    async def resume(self, id: str) -> None:
+        await self._call("Resume", container_id=id)
 
     async def kill(self, id: str, signal: int, exec_id: str = "") -> None:
         """Sends a signal to a task or an exec. Raises NotFound when the process has ended."""
@@ -149,6 +167,7 @@ def _task(process: Any) -> Task:
         pid=process.pid,
         exit_code=process.exit_status,
         finished_s=max(0.0, process.exited_at.seconds + process.exited_at.nanos / 1e9),
+        is_frozen=process.status == _PAUSED,
     )
 
 

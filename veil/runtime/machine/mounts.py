@@ -61,10 +61,10 @@ def unmount(point: Path) -> None:
         log.warning("mount %s stays: %s", point, error.strerror)
 
 
-def mount_tmpfs(point: Path, size_bytes: int) -> None:
-    """Mounts a file system in memory, for its owner alone. Raises OSError."""
+def mount_tmpfs(point: Path, size_bytes: int, mode: int = 0o700) -> None:
+    """Mounts a file system in memory, by default for its owner alone. Raises OSError."""
     inodes = max(1 << 14, size_bytes >> 10)  # the kernel's default would show the size of the machine's memory
-    mount(point, "tmpfs", f"size={size_bytes},nr_inodes={inodes},mode=0700", _MS_NOSUID | _MS_NODEV)
+    mount(point, "tmpfs", f"size={size_bytes},nr_inodes={inodes},mode={mode:04o}", _MS_NOSUID | _MS_NODEV)
 
 
 def bind(source: Path, point: Path) -> None:

@@ -26,7 +26,16 @@ def process_inside(*more: str) -> Iterator[int]:
 
     Raises OSError.
     """
-    command = ["unshare", "--user", *more, "cat"]
+    with waiting_process("unshare", "--user", *more) as pid:
+        for kind in ("uid_map", "gid_map"):
+            Path(f"/proc/{pid}/{kind}").write_text(f"0 {FIRST} {IDS}")
+        yield pid
+
+
+@contextmanager
+def waiting_process(*wrapper: str) -> Iterator[int]:
+    """Yields the pid of a process that the command ``wrapper`` has put into namespaces. Raises OSError."""
+    command = [*wrapper, "cat"]
     pipe = subprocess.PIPE
     with subprocesses.start_blocking(command, stdin=pipe, stdout=pipe, stderr=pipe) as process:
         assert process.stdin is not None
@@ -36,8 +45,6 @@ def process_inside(*more: str) -> Iterator[int]:
         process.stdin.flush()
         if not process.stdout.read(1):  # it is there once it says what it was told
             raise OSError(f"no user namespace: {process.stderr.read().decode(errors='replace').strip()}")
-        for kind in ("uid_map", "gid_map"):
-            Path(f"/proc/{process.pid}/{kind}").write_text(f"0 {FIRST} {IDS}")
         yield process.pid
 
 

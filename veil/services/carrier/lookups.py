@@ -6,6 +6,7 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from veil.services.carrier.names import Names
+from veil.services.carrier.pod_records import PodDns
 from veil.services.pod_addresses import block_around
 from veil.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
 from veil.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, SiteLimit, Space
@@ -148,7 +149,10 @@ class Lookups:
         self._named_ports = {_called(one): one.called for one in state.services}
         self._confined = {one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))}
         self._confined |= {one.address for one in state.served if one.reach is not None or one.uplink is not None}
-        self.names = Names(state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined)
+        pods = PodDns(state.services, state.addresses)
+        self.names = Names(
+            state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined, pods=pods
+        )
         self._asker = {one.address: one for one in state.served}
         self._served = {one.instance: one for one in state.served}
         self._spaces = {one.id: one for one in state.spaces}

@@ -12,7 +12,8 @@ private use.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from ipaddress import ip_address
+from contextlib import suppress
+from ipaddress import IPv4Address, ip_address
 
 import dns.exception
 import dns.flags
@@ -27,13 +28,17 @@ from dns.message import Message
 from dns.rdtypes.IN.SRV import SRV
 from dns.rdtypes.svcbbase import ParamKey
 
+from veil.kube_rules.pod_names import CLUSTER_DOMAIN, SERVICES_DOMAIN, PodNames
 from veil.outbound.inside import is_inside, is_private, this_machine
 from veil.rollout.names import ZONE
+from veil.services.carrier.pod_records import PodDns
 from veil.services.state import ServedInstance
 from veil.wire.network_policies import Protocol
 
 INSIDE = dns.name.from_text(ZONE)
-KUBERNETES = dns.name.from_text("svc.cluster.local")
+CLUSTER = dns.name.from_text(CLUSTER_DOMAIN)
+KUBERNETES = dns.name.from_text(SERVICES_DOMAIN)
+BY_ADDRESS = dns.name.from_text(f"pod.{CLUSTER_DOMAIN}")
 SHORT = dns.name.from_text("svc")
 TTL_S = 30
 
@@ -57,6 +62,7 @@ class Names:
         *,
         ports: Mapping[str, Collection[PortCalled]] | None = None,
         confined: Collection[str] = (),
+        pods: PodDns | None = None,
     ) -> None:
         """``unheard`` are namespaces of which no home node has said yet what there is.
 
@@ -64,6 +70,8 @@ class Names:
         alone.
         """
         self._ports = ports or {}
+        self._pods = pods or PodDns()
+        self._reaches_pods = pods is not None
         self._confined = confined
         self._services = services or {}
         self._unheard = unheard
@@ -79,9 +87,14 @@ class Names:
         if asker is None or len(question.question) != 1:
             return reply_with(question, dns.rcode.REFUSED)
         name, kind = question.question[0].name, question.question[0].rdtype
-        if (records := self._ports_at(name, asker.namespace)) is not None:
+        if kind == dns.rdatatype.PTR and (full_name := self._pods.name_of(_reversed(name), asker)):
+            reply = reply_with(question, dns.rcode.NOERROR)
+            reply.flags |= dns.flags.AA
+            reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "PTR", f"{full_name}."))
+            return reply
+        if (kind == dns.rdatatype.SRV or without_port(name) != name) and (records := self._ports_at(name, asker)):
             return self._with_ports(question, records if kind in (dns.rdatatype.SRV, dns.rdatatype.ANY) else [], asker)
-        found = self._find(name, asker.namespace)
+        found = self._find(name, asker)
         if found:
             reply = reply_with(question, dns.rcode.NOERROR)
             reply.flags |= dns.flags.AA
@@ -99,7 +112,7 @@ class Names:
             return False
         name = without_port(question.question[0].name)
         named = _is_in_zone(name) and bool(name_parts(name, asker.namespace))
-        return named and not self._find(name, asker.namespace)
+        return named and not self._find(name, asker)
 
     def shown(self, question: Message, answer: Message, address: str) -> Message:
         """Returns what the Instance at ``address`` sees of what others have answered.
@@ -114,18 +127,19 @@ class Names:
         answer.additional.clear()
         return answer
 
-    def _ports_at(self, name: dns.name.Name, namespace: str) -> list[tuple[int, dns.name.Name]] | None:
-        """The ports that ``_port._protocol.service`` means, each with who has it; None for a name that is none of these."""
-        if (service := without_port(name)) == name:
-            return None
-        asked = [label.decode("ascii", "replace").lower() for label in name.labels[:2]]
-        called = name_parts(service, namespace)
-        found = [
-            port
-            for one, protocol, port in self._ports.get("/".join(called), ())
-            if (one.lower(), protocol) == (asked[0][1:], _PROTOCOLS[asked[1]])
-        ]
-        return [(port, dns.name.Name((called[1].encode(), namespace.encode())) + INSIDE) for port in found] or None
+    def _ports_at(self, name: dns.name.Name, asker: ServedInstance) -> list[tuple[int, dns.name.Name]]:
+        """Returns the ports that ``_port._protocol.service`` or a service's own name means, each with who has it."""
+        called = name_parts(without_port(name), asker.namespace)
+        ports = list(self._ports.get("/".join(called), ()))
+        if is_named := without_port(name) != name:
+            port_name, protocol = (label.decode("ascii", "replace").lower() for label in name.labels[:2])
+            ports = [port for port in ports if (port[0].lower(), port[1]) == (port_name[1:], _PROTOCOLS[protocol])]
+        if len(called) < 2 or (is_named and not ports):
+            return []
+        if not called[2:] and (pods := self._pods.ports(called[1], asker, [port[1:] for port in ports] if is_named else ())):
+            return [(port, dns.name.from_text(host)) for port, host in pods]
+        zone = KUBERNETES if name.is_subdomain(KUBERNETES) else INSIDE
+        return [(port, dns.name.Name((called[1].encode(), asker.namespace.encode())) + zone) for _, _, port in ports]
 
     def _with_ports(self, question: Message, records: list[tuple[int, dns.name.Name]], asker: ServedInstance) -> Message:
         """Returns the answer with the ports, and with the address, which would be asked for next."""
@@ -136,15 +150,38 @@ class Names:
             found = [SRV(dns.rdataclass.IN, dns.rdatatype.SRV, 0, 0, port, at) for port, at in records]  # type: ignore[no-untyped-call]
             reply.answer.append(dns.rrset.from_rdata_list(name, TTL_S, found))
         for host in sorted({at for _, at in records}):
-            if addresses := self._find(host, asker.namespace):
+            if addresses := self._find(host, asker):
                 reply.additional.append(dns.rrset.from_text(host, TTL_S, "IN", "A", *addresses))
         return reply
 
-    def _find(self, name: dns.name.Name, namespace: str) -> list[str]:
-        called = name_parts(name, namespace)
-        if (address := self._services.get("/".join(called))) is not None:
-            return [address]
-        return self._addresses.get((namespace, called[1]), []) if len(called) == 2 else []
+    def _find(self, name: dns.name.Name, asker: ServedInstance) -> list[str]:
+        called = name_parts(name, asker.namespace)
+        numbered = [address] if (address := self._services.get("/".join(called))) is not None else []
+        match called:
+            case [namespace, service]:
+                each = [pod.address for pod in self._pods.behind(service, asker)]
+                return each or numbered or self._addresses.get((namespace, service), [])
+            case [namespace, service, host]:
+                if PodNames(host, service, namespace).in_full in asker.names:  # programs listen only at their own address
+                    return [asker.address]
+                return numbered or [pod.address for pod in self._pods.behind(service, asker) if pod.names.hostname == host]
+        return _spelt_address(name) if self._reaches_pods else []
+
+
+def _spelt_address(name: dns.name.Name) -> list[str]:
+    """Returns the address in ``10-1-2-3.NAMESPACE.pod.cluster.local``. Kubernetes does not ask whether a pod has it either."""
+    with suppress(ValueError):
+        if name.is_subdomain(BY_ADDRESS) and len(name) == len(BY_ADDRESS) + 2:
+            return [str(IPv4Address(name.labels[0].decode().replace("-", ".")))]
+    return []
+
+
+def _reversed(name: dns.name.Name) -> str:
+    """Returns the address whose name is asked for; empty if ``name`` stands for none."""
+    try:
+        return dns.reversename.to_address(name)
+    except (dns.exception.DNSException, ValueError):
+        return ""
 
 
 def without_port(name: dns.name.Name) -> dns.name.Name:
@@ -172,7 +209,7 @@ def name_parts(name: dns.name.Name, namespace: str) -> list[str]:
 
 def _is_in_zone(name: dns.name.Name) -> bool:
     """True if the name is in a zone for which no other resolver answers."""
-    return name.is_subdomain(INSIDE) or name.is_subdomain(KUBERNETES)
+    return name.is_subdomain(INSIDE) or name.is_subdomain(CLUSTER)
 
 
 def failed(question: Message) -> Message:
@@ -209,7 +246,4 @@ def _is_hidden(address: str) -> bool:
 
 def _is_hidden_reverse(name: dns.name.Name) -> bool:
     """True if it asks what a hidden address is called."""
-    try:
-        return _is_hidden(dns.reversename.to_address(name))
-    except (dns.exception.DNSException, ValueError):
-        return False
+    return bool(address := _reversed(name)) and _is_hidden(address)

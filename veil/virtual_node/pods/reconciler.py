@@ -10,7 +10,7 @@ from datetime import datetime
 from uuid import UUID
 
 from veil.client.kinds import PODS
-from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, VeilError
+from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.types import Obj, rfc3339
 from veil.virtual_node.cluster import OwnKubernetes, delete_object
 from veil.virtual_node.kinds import REMOTE_PREFIX, remote_name
@@ -29,7 +29,7 @@ from veil.virtual_node.pods.status import (
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit, closed, joins_network, unhonoured
-from veil.virtual_node.translation.remote_pod import remote_pod
+from veil.virtual_node.translation.remote_pod import remote_ephemeral, remote_pod
 from veil.virtual_node.translation.sources import gather
 from veil.work_queue import RetryPauses, WorkQueue
 
@@ -155,7 +155,20 @@ class RemotePods:
         if not has_ended(remote):
             await self._keep_connected(pod, draft, has_address=bool(address))
         draft.follow(remote, address=address, is_reachable=not address or self.stand_ins.is_linked(pod["metadata"]["uid"]))
+        await self._add_ephemeral(pod, remote, draft)
         await self._explain(pod, remote)
+
+    async def _add_ephemeral(self, pod: Obj, remote: Obj, draft: StatusDraft) -> None:
+        """Sends the ephemeral containers that have no status yet, once the remote Pod has begun."""
+        for container in draft.unsent_ephemeral() if started_containers(remote) and not has_ended(remote) else ():
+            alone = {"containers": [container], "initContainers": [], "volumes": [], "imagePullSecrets": []}
+            try:
+                sources = await gather(self._cluster.client, pod | {"spec": pod["spec"] | alone}, admit(pod, self._settings))
+                added = remote_ephemeral(container, pod, sources, self._settings)
+                draft.follow_ephemeral(await self._veil.add_ephemeral(remote["metadata"]["name"], added))
+            except (InvalidInput, Forbidden, LimitExceeded) as error:
+                draft.refuse_ephemeral(container, _words(error))
+                await self._cluster.report(pod, "Refused", f"{container['name']}: {_words(error)}")
 
     async def _explain(self, pod: Obj, remote: Obj) -> None:
         """Writes Events. Every Pod is without a host for a moment, which needs none."""

@@ -19,6 +19,7 @@ DEADLINE = "DeadlineExceeded"
 
 _DISRUPTIONS = ("NodeLost", "SlotLost", "Evicted")
 _LISTS = {"initContainers": "initContainerStatuses", "containers": "containerStatuses"}
+_EPHEMERAL = "ephemeralContainerStatuses"
 _UNKNOWN_END = {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": "Its host has not reported how it ended"}
 
 
@@ -83,6 +84,7 @@ class StatusDraft:
                 one.update(deepcopy(report))
             elif "running" in one["state"]:
                 one["ready"] = False
+        self.follow_ephemeral(remote)
         if has_ended(self._pod) or holds(self._pod, STOPPING):
             return
         if has_ended(remote) or (theirs.get("phase") == "Running" and self._is_reachable):
@@ -93,13 +95,30 @@ class StatusDraft:
         elif theirs.get("phase") == "Failed":
             self._status["message"] = cause_of(remote)
 
+    def follow_ephemeral(self, remote: Obj) -> None:
+        """Takes over what the remote Pod reports of the ephemeral containers that this Pod has."""
+        statuses = {status["name"]: status for status in self._status.get(_EPHEMERAL, ())}
+        reports = {report["name"]: report for report in remote["status"].get(_EPHEMERAL, ())}
+        for container in self._pod["spec"].get("ephemeralContainers", ()):
+            if (report := reports.get(name := container["name"])) and _progress(report) >= _progress(statuses.get(name, report)):
+                statuses[name] = deepcopy(report) | {"image": container["image"]}
+                self._status[_EPHEMERAL] = list(statuses.values())
+
+    def unsent_ephemeral(self) -> list[Obj]:
+        sent = {status["name"] for status in self._status.get(_EPHEMERAL, ())}
+        return [container for container in self._pod["spec"].get("ephemeralContainers", ()) if container["name"] not in sent]
+
+    def refuse_ephemeral(self, container: Obj, message: str) -> None:
+        end = {"exitCode": 128, "reason": "StartError", "message": message, "finishedAt": self._now}
+        self._status.setdefault(_EPHEMERAL, []).append(self._unstarted(container) | {"state": {"terminated": end}})
+
     def stop(self, reason: str, message: str) -> None:
         """Notes why the Pod has to fail. Its phase stays, so that no controller starts a successor beside it."""
         self._set(STOPPING, is_true=True, reason=reason, message=message)
 
     def end(self) -> None:
         """Nothing of the Pod runs."""
-        for one in self._containers():
+        for one in (*self._containers(), *self._status.get(_EPHEMERAL, ())):
             if "terminated" not in one["state"]:
                 unknown = _UNKNOWN_END | one["state"].get("running", {}) | {"finishedAt": self._now}
                 one.update(state={"terminated": unknown}, ready=False, started=False)

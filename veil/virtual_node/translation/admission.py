@@ -68,8 +68,6 @@ def _is_dataset(volume: Obj) -> bool:
 def unhonoured(pod: Obj, remote: Obj) -> Iterator[str]:
     """Yields what a Pod asks for in vain, although it runs as ``remote``."""
     spec = pod["spec"]
-    if spec.get("ephemeralContainers"):
-        yield "Veil starts no ephemeral container: use kubectl exec"
     if any(one.get("stdin") or one.get("tty") for one in spec["containers"]):
         yield "a container's own program gets no input or terminal: use kubectl exec"
     if spec.get("setHostnameAsFQDN"):

@@ -5,6 +5,7 @@ from fractions import Fraction
 from math import ceil
 
 from veil.kube_rules.expansion import literal
+from veil.kube_rules.pod_names import NDOTS, host_name, searched_domains
 from veil.kube_rules.quantity import amount
 from veil.types import Obj
 from veil.virtual_node.kinds import remote_name
@@ -18,8 +19,6 @@ from veil.virtual_node.translation.volume_files import VolumeFiles
 
 TOKEN_CPU = Fraction(1, 10)
 """Charts request so little without meaning a limit. A host would make it one, so such a request stays behind."""
-
-_HOST_NAME_MAX_CHARS = 63
 
 _OF_SCHEDULER = {"affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"}
 _OF_SCHEDULER |= {"runtimeClassName", "schedulerName", "schedulingGates", "tolerations", "topologySpreadConstraints", "os"}
@@ -35,7 +34,7 @@ def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: Opene
     downward = DownwardApi(pod, network.address, pod["status"].get("hostIP", settings.address), settings.budget)
     files = VolumeFiles(sources, downward, network.token, network.authority)
     logins = list(files.logins(pod))
-    hostname = written.get("hostname") or metadata["name"].replace(".", "-")[:_HOST_NAME_MAX_CHARS].rstrip("-")
+    hostname = written.get("hostname") or host_name(metadata["name"].replace(".", "-"))
     spec = _without(written, _OF_SCHEDULER | _DONE_HERE) | {
         "once": True,
         "hostname": hostname,
@@ -51,6 +50,14 @@ def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: Opene
         spec["hostAliases"] = [{"ip": network.address, "hostnames": [in_full, hostname]}, *written.get("hostAliases", ())]
     annotations = {"veil.dev/organisations": ",".join(opened.organisations)} if opened.organisations else {}
     return {"metadata": {"name": remote_name(metadata["uid"]), "annotations": annotations}, "spec": _filled(spec) | network.spec}
+
+
+def remote_ephemeral(container: Obj, pod: Obj, sources: PodSources, settings: VirtualNodeSettings) -> Obj:
+    """Returns an ephemeral container for the remote Pod. Raises InvalidInput."""
+    status = pod["status"]
+    downward = DownwardApi(pod, status.get("podIP", ""), status.get("hostIP", settings.address), settings.budget)
+    console = {name: True for name in ("stdin", "tty") if container.get(name)}
+    return _container(container, ContainerVariables(container, sources, downward)) | console
 
 
 def _without_account(pod: Obj) -> Obj:
@@ -102,8 +109,8 @@ def _figures(written: Obj) -> Obj:
 
 def _resolver(pod: Obj, network: NetworkValues) -> Obj:
     own, domain = pod["spec"].get("dnsConfig", {}), network.domain
-    searches = (f"{pod['metadata']['namespace']}.svc.{domain}", f"svc.{domain}", domain, *own.get("searches", ()))
-    options = {one["name"]: one for one in ({"name": "ndots", "value": "5"}, *own.get("options", ()))}
+    searches = (*searched_domains(pod["metadata"]["namespace"], domain), *own.get("searches", ()))
+    options = {one["name"]: one for one in ({"name": "ndots", "value": str(NDOTS)}, *own.get("options", ()))}
     return {
         "nameservers": list(dict.fromkeys((network.dns, *own.get("nameservers", ()))))[:3],
         "searches": list(dict.fromkeys(searches)),

@@ -5,12 +5,14 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
+from veil.wire.names import DOTTED
 from veil.wire.placement.rounds import Index
 from veil.wire.scalars import Bytes16, Bytes32, UInt
 
 EXEC_CHUNK_MAX_BYTES = 64 * 1024
 COMMAND_MAX_WORDS = 256
 WORD_MAX_CHARS = 16 * 1024
+EPHEMERAL_MAX_BYTES = 32 * 1024
 ERROR_MAX_CHARS = 500
 USER_MAX_CHARS = 320
 
@@ -54,8 +56,28 @@ class RestartOne(Message, frozen=True, tag="veil/restart-one.1"):
     """The most that its containers are given to end; None for what their template says."""
 
 
+class EphemeralAdd(Message, frozen=True, tag="veil/ephemeral-add.1"):
+    """Adds an ephemeral container to a replica. The replica's status says how it fares."""
+
+    object_id: Bytes32
+    generation: UInt
+    replica: Index
+    container: Annotated[bytes, Meta(max_length=EPHEMERAL_MAX_BYTES)]
+    """A container of a template as JSON, with the fields that only an ephemeral one has."""
+
+
+class AttachOpen(Message, frozen=True, tag="veil/attach-open.1"):
+    """Attaches to the program of an ephemeral container, which is spoken with as a command is."""
+
+    session: Bytes16
+    object_id: Bytes32
+    generation: UInt
+    replica: Index
+    container: Annotated[str, Meta(max_length=63, pattern=DOTTED)]
+
+
 class ForUser(Message, frozen=True, tag="veil/for-user.1"):
-    """Wraps an ExecOpen, a PortOpen or a RestartOne with the name of its user, for the winner's access log."""
+    """Wraps one of the questions above with the name of its user, for the winner's access log."""
 
     user: Annotated[str, Meta(max_length=USER_MAX_CHARS)]
     question: bytes

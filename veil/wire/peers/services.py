@@ -89,6 +89,13 @@ class ServiceWorkload(Message, frozen=True, tag="veil/service-workload.2"):
     ready: Annotated[tuple[ReadyReplica, ...], Meta(max_length=REPLICAS_MAX)]
 
 
+class HeadlessWorkload(ServiceWorkload, frozen=True, tag="veil/headless-workload.1"):
+    """Describes a workload with ``podRules`` behind a headless Service. No cluster with older nodes has one."""
+
+    hostname: Label | None
+    """What its pods are called below the Service; None where they go by their numbers."""
+
+
 class PortName(Message, frozen=True, tag="veil/port-name.1"):
     """Says what a service's port is called."""
 
@@ -105,7 +112,7 @@ class NamedService(Message, frozen=True, tag="veil/named-service.2"):
     """The service's TCP ports. Where there are none for UDP either, it has any port, which is then the workload's own as well."""
     udp_ports: Ports
     named: Annotated[tuple[PortName, ...], Meta(max_length=NAMED_MAX)]
-    workloads: Annotated[tuple[ServiceWorkload, ...], Meta(max_length=SERVICE_WORKLOADS_MAX)]
+    workloads: Annotated[tuple[ServiceWorkload | HeadlessWorkload, ...], Meta(max_length=SERVICE_WORKLOADS_MAX)]
 
 
 class ServicesAnswer(Message, frozen=True, tag="veil/services-answer.2"):

@@ -22,6 +22,7 @@ _IN_PLACE = "contents stand in its place before the agent is asked: tests/unit/m
 _SECURITY = "tests/unit/agent/plan/test_security.py"
 _ALWAYS = "what it can ask for is always so"
 _ONCE = "tests/e2e/placement/test_once.py"
+_RULES = "tests/unit/agent/plan/test_pod_rules.py"
 _HOSTS = [f"{probe}Probe.{action}.host" for probe in ("startup", "readiness", "liveness") for action in ("httpGet", "tcpSocket")]
 ELSEWHERE = {
     "runtimeClassName": "another name of runtimeClass",
@@ -49,6 +50,9 @@ ELSEWHERE = {
     "taskPool.": "the agent gets no slot, only its tasks: tests/unit/node/tasks/",
     **dict.fromkeys(("once", "hostname", "securityContext.sysctls.", "volumes.secret.binary", "volumes.secret.modes"), _ONCE),
     **{f"{kind}.{name}": _ONCE for kind in ("containers", "initContainers") for name in ("terminationMessage", *_HOSTS)},
+    "podRules.": _RULES,
+    **{f"{kind}.volumeMounts.subPathExpr": _RULES for kind in ("containers", "initContainers")},
+    "shareProcessNamespace": "tests/integration/agent/test_containerd_sharing.py",
     "fencing": "decided before the agent is asked: tests/unit/placement/histories/test_fencing.py",
     "metadata.annotations": "for people: another one is another generation",
     **{

@@ -43,7 +43,7 @@ def test_its_fields_need_no_warning_and_the_chain_learns_that_it_runs_once() -> 
 
 def test_another_pod_keeps_its_template() -> None:
     found, warnings = admitted("Warn", hostname="in.ner", **probing("192.0.2.1"))
-    assert (found.spec, len(warnings)) == (admitted(**probing(""))[0].spec, 2)
+    assert (found.spec, len(warnings)) == (admitted(**probing(""))[0].spec, 1)
 
 
 @pytest.mark.parametrize(

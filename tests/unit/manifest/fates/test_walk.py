@@ -17,6 +17,7 @@ from veil.manifest.fates.fields import FATES, Treatment, always
 from veil.manifest.fates.judging import WITHOUT_REASON
 from veil.manifest.fates.messages import MessageField, fields_of, short
 from veil.manifest.kubernetes.forms import FORMS, KubernetesForm
+from veil.manifest.kubernetes.pod_rules import with_pod_rules
 from veil.manifest.values.located import Path, path_text
 from veil.objects.claims.of_replicas import new_claim
 from veil.store.objects import ObjectStore
@@ -57,7 +58,8 @@ class Outcome(NamedTuple):
 
 def outcome(form: KubernetesForm, obj: Obj, validation: Any = "Strict") -> Outcome:
     try:
-        admitted, warnings = admissible(form.read(obj), None, validation, form=form)
+        ours = with_pod_rules(form.read(obj), None, as_kubernetes=True, are_known=True)
+        admitted, warnings = admissible(ours, None, validation, form=form)
     except ManifestInvalid as invalid:
         return Outcome([(error.path, error.message) for error in invalid.errors], (), {})
     stored = {"metadata": {"namespace": "default", **form.read(obj)["metadata"], "uid": ""}, "spec": admitted.spec}

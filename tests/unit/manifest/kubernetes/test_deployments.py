@@ -225,7 +225,7 @@ def test_any_other_form_is_refused_and_breaks_nothing(part: str, value: object) 
 @pytest.mark.parametrize(
     ("at", "written", "said"),
     [
-        ((), {"shareProcessNamespace": True}, "shareProcessNamespace: is not supported: containers of a pod share"),
+        ((), {"shareProcessNamespace": True, "hostPID": True}, "shareProcessNamespace: cannot be combined with hostPID"),
         ((), {"nodeName": "node-1"}, "nodeName: is not supported: select the node by its label"),
         ((), {"volumes": [{"name": "a", "iscsi": {"lun": 0}}]}, "iscsi: is not supported: ask the node's operator"),
         ((), {"hostNetwork": True, "dnsConfig": {"searches": ["a"]}}, "dnsConfig: hostNetwork is set"),

@@ -138,7 +138,8 @@ def test_a_port_is_found_by_its_name_and_brings_the_address_along(name: str, por
     assert answer is not None
     (records,) = answer.answer
     assert sorted(record.port for record in records) == ports
-    assert {str(record.target) for record in records} == {"db.team-a.veil.internal."}
+    zone = "svc.cluster.local" if name.endswith("cluster.local") else "veil.internal"
+    assert {str(record.target) for record in records} == {f"db.team-a.{zone}."}
     (address,) = answer.additional
     assert [record.address for record in address] == ["198.18.0.1"]
     assert dns.message.from_wire(answer.to_wire()).answer == answer.answer

@@ -19,7 +19,7 @@ from veil.errors import ContainerFailed
 from veil.runtime.containerd.isolation.idmap import can_map, mount_as_it_is, mount_mapped
 from veil.runtime.containerd.isolation.proc_files import is_own
 from veil.runtime.containerd.schema import message
-from veil.runtime.containerd.spec import User
+from veil.runtime.containerd.spec import SHM, User
 from veil.runtime.machine.mounts import bind, mount, unmount
 from veil.runtime.machine.userns import FIRST, IDS, owner_of
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec
@@ -74,7 +74,8 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
     mounts = []
     for one in plain["mounts"]:
         if one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
-            mounts.append({**one, "source": staged(one["source"], one["destination"] != TERMINATION_LOG)})
+            is_shared = one["destination"] == SHM and "rbind" not in one["options"]  # a tmpfs has mapped ids from Linux 6.3 on
+            mounts.append({**one, "source": staged(one["source"], one["destination"] != TERMINATION_LOG and not is_shared)})
         else:
             mounts.append(one)
     for device in linux["devices"]:

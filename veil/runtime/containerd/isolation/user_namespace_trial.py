@@ -20,7 +20,7 @@ from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid
 from veil.runtime.containerd.records import record_of, runtime_of, with_owner
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.spec import User, runtime_spec
-from veil.runtime.containerd.tasks import Tasks, spec_any
+from veil.runtime.containerd.tasks import TaskFiles, Tasks, spec_any
 from veil.runtime.machine.userns import FIRST
 from veil.runtime.ports import ContainerSpec, Mount
 
@@ -67,7 +67,9 @@ async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgr
         record = record_of(id=id, snapshotter=snapshotter, snapshot_key=id, runtime=runtime, spec=spec_any(spec))
         await connection.call("containers", "Create", container=record)
         layers = await asyncio.to_thread(_layers, await snapshots.prepare(id, ""), snapshotter)
-        await tasks.create(id, await asyncio.to_thread(laid, spec, layers), _NOWHERE, _NOWHERE, with_owner(runtime, FIRST))
+        await tasks.create(
+            id, await asyncio.to_thread(laid, spec, layers), TaskFiles(_NOWHERE, _NOWHERE), with_owner(runtime, FIRST)
+        )
     except (VeilError, OSError) as error:
         return str(error)
     else:

@@ -1,0 +1,1 @@
+"""Compares what a program sees of its Pod on Veil and on Kubernetes."""

@@ -1,0 +1,70 @@
+"""Works out a container's variables, and the parts of a template that depend on them or on the Instance's name. Pure."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from veil.agent.plan import addresses, resource_fields
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.names import OwnNames
+from veil.kube_rules.expansion import environment, expanded, referenced
+from veil.manifest.ending import ends
+from veil.manifest.kubernetes.pods import POD_RULES, expands_as_kubelet
+from veil.types import Figures, Obj
+
+OWN_FIELDS = "fields"
+"""A volume of files has here, by path, those that hold ``metadata.name`` or ``metadata.namespace``."""
+
+
+@dataclass(frozen=True, slots=True)
+class InstanceVariables:
+    """Knows what the variables of one Instance can name. ``share`` stands for the machine."""
+
+    desired: DesiredInstance
+    names: OwnNames
+    node: str
+    share: Figures | None
+
+    def of(self, container: Mapping[str, Any]) -> dict[str, str]:
+        """Returns all variables of a container. Its template cannot replace the three of Veil's own."""
+        desired, template = self.desired, self.desired.spec
+        own = {"VEIL_NODE": self.node, "VEIL_INSTANCE": self.names.on_node[0], "VEIL_NAMESPACE": desired.namespace}
+        usual = {"HOSTNAME": self.names.kernel}
+        given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
+        values, has_rules = [value for _, value in given], POD_RULES in template
+        written = desired.resources.written if has_rules else {}
+        known = resource_fields.asked(values, str(container["name"]), desired.resources.containers, self.share, written)
+        known |= addresses.FIELDS | own | ({} if has_rules else usual)
+        if has_rules or "hostname" in template:
+            known["metadata.name"] = self.names.pod
+        index = {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends(dict(template)) and not template.get("once") else {}
+        return usual | index | environment([*usual.items(), *given], known, as_kubelet=expands_as_kubelet(template)) | own
+
+    def filled_template(self) -> Obj:
+        """Returns the template with a subPath for each subPathExpr, and with the files that name the pod. Raises ValueError."""
+        template = dict(self.desired.spec)
+        for kind in ("containers", "initContainers"):
+            if template.get(kind):
+                template[kind] = [self._with_sub_paths(container) for container in template[kind]]
+        if template.get("volumes"):
+            template["volumes"] = [self._with_own_fields(volume) for volume in template["volumes"]]
+        return template
+
+    def _with_sub_paths(self, container: Obj) -> Obj:
+        mounts = [dict(mount) for mount in container.get("volumeMounts") or ()]
+        if not (with_expression := [mount for mount in mounts if "subPathExpr" in mount]):
+            return container
+        variables = self.of(container)
+        for mount in with_expression:
+            path = mount["subPath"] = expanded(expression := mount.pop("subPathExpr"), variables, as_kubelet=True)
+            if not all(map(variables.get, referenced(expression))) or "\0" in path or path.startswith("/"):
+                raise ValueError("a subPathExpr is invalid")
+        return container | {"volumeMounts": mounts}
+
+    def _with_own_fields(self, volume: Obj) -> Obj:
+        secret = volume.get("secret") or {}
+        if OWN_FIELDS not in secret:
+            return volume
+        values = {"metadata.name": self.names.pod, "metadata.namespace": self.desired.namespace}
+        files = {path: values[field] for path, field in secret[OWN_FIELDS].items()}
+        return volume | {"secret": secret | {"files": secret["files"] | files}}

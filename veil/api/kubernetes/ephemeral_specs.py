@@ -1,0 +1,38 @@
+"""Keeps the ephemeral containers of a pod as they were written, in an annotation of its Instance. Pure.
+
+Only the node that was asked has that. Other home nodes know their names from the Instance's status.
+"""
+
+import msgspec
+
+from veil.api.access.secret_files import HIDDEN
+from veil.rollout.pod_identity import BEGUN_ANEW, is_of_once
+from veil.types import Obj
+
+WRITTEN = "veil.dev/ephemeral-containers"
+
+
+def with_ephemeral(instance: Obj, container: Obj) -> Obj:
+    """Returns the Instance with one more container."""
+    if is_of_once(instance) and container.get("env"):  # the virtual node writes the values of Secrets there
+        container = container | {"env": [{"name": variable["name"], "value": HIDDEN} for variable in container["env"]]}
+    annotations = instance["metadata"].get("annotations") or {}
+    text = msgspec.json.encode([annotations.get(BEGUN_ANEW), [*_written(instance), container]]).decode()
+    return instance | {"metadata": instance["metadata"] | {"annotations": annotations | {WRITTEN: text}}}
+
+
+def ephemeral_of(instance: Obj, template: Obj) -> list[Obj]:
+    """Returns those of the Instance's present pod, which runs ``template``."""
+    written = _written(instance)
+    own = [*template.get("containers", ()), *template.get("initContainers", ())]
+    further = (instance.get("status") or {}).get("containers", [])[len(own) :]
+    known = {container["name"] for container in (*own, *written)}
+    return written + [{"name": report["name"], "image": ""} for report in further if report["name"] not in known]
+
+
+def _written(instance: Obj) -> list[Obj]:
+    annotations = instance["metadata"].get("annotations") or {}
+    if WRITTEN not in annotations:
+        return []
+    begun, containers = msgspec.json.decode(annotations[WRITTEN], type=tuple[str | None, list[Obj]])
+    return containers if begun == annotations.get(BEGUN_ANEW) else []
