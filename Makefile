@@ -76,6 +76,7 @@ protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and 
 	@cd packaging/protobuf && go run . $(CURDIR)/veil/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
 
 image: setup .setup/image-tools ## Veil's image for Kubernetes, as an OCI layout in dist/image (BASE= an image of Debian 12; root)
+	@$(BIN)/veil gitops install
 	@$(SUDO) env BASE="$(BASE)" packaging/image/build dist/image
 
 # The rules for .setup/…, then the targets test-… and soak-…, then bench-….

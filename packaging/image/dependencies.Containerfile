@@ -1,11 +1,11 @@
-# All that Veil's image has below Veil's own code. BASE is a Debian 12, and the context has requirements.txt.
+# All that Veil's image has below Veil's own code. BASE is a Debian 12, and the context has requirements.txt and programs/.
 ARG BASE
 
 FROM ${BASE} AS system
-# git, ssh and gpgv: a GitSource. tini: the first process has to collect the children of children.
+# git, ssh, gpgv and jsonnet: a GitSource. tini: the first process has to collect the children of children.
 RUN apt-get update -qq \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-        ca-certificates git gpgv libgmp10 openssh-client python3 tini >/dev/null \
+        ca-certificates git gpgv jsonnet libgmp10 openssh-client python3 tini >/dev/null \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* \
  && groupadd --gid 65532 veil \
  && useradd --uid 65532 --gid veil --home-dir /tmp --no-create-home --no-log-init veil
@@ -26,4 +26,6 @@ RUN --mount=type=secret,id=authorities \
 
 FROM system
 COPY --from=compiler /opt /opt
+# kustomize, helm and sops, where `veil gitops install` puts them.
+COPY programs /opt/veil/libexec/veil
 ENV PATH=/opt/veil/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8

@@ -1,23 +1,27 @@
 """Runs kustomize, helm and sops in the jail: no network, no file of the machine but its libraries, bounded time and memory.
 
 Their input and output exist only in memory, and end with the process. So a decrypted file reaches no disk.
+Where the machine allows no namespaces, Landlock takes the jail's place.
 """
 
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import IO, Any
 
 from veil import subprocesses
-from veil.confinement import jail
+from veil.confinement import jail, landlock
 from veil.errors import InvalidInput, LimitExceeded
 from veil.gitops.render.install import PINNED, pinned_path
 
@@ -28,6 +32,9 @@ FILES_MAX_MIB = 256
 OUTPUT_MAX_BYTES = 32 << 20
 WORDS_MAX_CHARS = 1200
 
+_MEMORY = Path("/dev/shm")  # noqa: S108 - each run has a directory of its own there
+_PREFIX = "veil-render-"
+_ABANDONED_S = 600
 _LIBRARIES = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
 
 
@@ -40,13 +47,15 @@ class RenderPrograms:
     memory_bytes: int = 512 << 20
     may_do_better: bool = False
     """True once a program was missing, did not start or was too slow, which says nothing about the commit."""
+    has_namespaces: bool = True
+    """False once the jail could not be made."""
     _versions: dict[str, tuple[int, ...]] = field(default_factory=dict)
 
     def has(self, name: str) -> bool:
         return self._path_of(name) is not None
 
     def _path_of(self, name: str) -> str | None:
-        if self.search_path is None and pinned_path(name).exists():
+        if self.search_path is None and name in PINNED and pinned_path(name).exists():
             return str(pinned_path(name))
         return shutil.which(name, path=self.search_path)
 
@@ -85,15 +94,50 @@ class RenderPrograms:
             if "\0" in path or {"", ".", ".."} & set(path.split("/")):
                 raise InvalidInput(f"{path!r} is not a plain name of a file: rename it")
         for name in (command[0], *calls):
-            if self._path_of(name) != str(pinned_path(name)):
+            if name in PINNED and self._path_of(name) != str(pinned_path(name)):
                 self.checked_version(name)
         return self._run(command, files, calls)
 
     def _run(self, command: Sequence[str], files: Mapping[str, bytes], calls: Sequence[str]) -> bytes:
         name = command[0]
-        plan = {
-            "command": [f"/bin/{name}", *command[1:]],
-            "environment": {"PATH": "/bin", "HOME": WORK, "GOMAXPROCS": "2", "GOMEMLIMIT": str(self.memory_bytes // 2)},
+        with self._root() as root:
+            top = "" if self.has_namespaces else root
+            plan = self._plan(command, files, calls, top) | {"root": root}
+            with os.fdopen(os.memfd_create("output"), "r+b") as output, os.fdopen(os.memfd_create("errors"), "r+b") as errors:
+                code = self._finished(name, plan, output, errors)
+                output.seek(0)
+                errors.seek(0)
+                printed, words = output.read(), errors.read().decode(errors="replace").replace(top, "")
+        if code == jail.EXIT_UNCONFINED and self.has_namespaces:
+            self.has_namespaces = False
+            return self._run(command, files, calls)
+        if len(printed) >= OUTPUT_MAX_BYTES:
+            raise LimitExceeded(f"{name} prints more than OUTPUT_MAX_BYTES={OUTPUT_MAX_BYTES} bytes: split the source")
+        if code:
+            raise self._failure(name, code, words)
+        return printed
+
+    def _root(self) -> tempfile.TemporaryDirectory[str]:
+        """The jail mounts memory over its directory. Landlock's is in memory, where a killed build may have left another."""
+        if self.has_namespaces:
+            return tempfile.TemporaryDirectory()
+        for other in _MEMORY.glob(f"{_PREFIX}*"):
+            with suppress(OSError):
+                if time.time() - other.stat().st_mtime > _ABANDONED_S:
+                    shutil.rmtree(other)
+        try:
+            return tempfile.TemporaryDirectory(prefix=_PREFIX, dir=_MEMORY)
+        except OSError as error:
+            self.may_do_better = True
+            raise InvalidInput(f"{_MEMORY}: {error.strerror}", hint="mount a tmpfs there, or allow user namespaces") from None
+
+    def _plan(self, command: Sequence[str], files: Mapping[str, bytes], calls: Sequence[str], top: str) -> dict[str, Any]:
+        """``top`` is the path under which the program sees its root."""
+        name, places = command[0], {"PATH": f"{top}/bin", "HOME": top + WORK, "TMPDIR": os.path.join(top or "/", "tmp")}
+        return {
+            "command": [f"{top}/bin/{name}", *(word.replace(WORK, top + WORK, 1) for word in command[1:])],
+            "environment": places | {"GOMAXPROCS": "2", "GOMEMLIMIT": str(self.memory_bytes // 2)},
+            "cpu_s": int(2 * self.deadline_s) + 1,
             "programs": {f"/bin/{program}": self.located(program) for program in (name, *calls)},
             "files": {f"{WORK}/{path}": content.decode(errors="surrogateescape") for path, content in files.items()},
             "files_mib": FILES_MAX_MIB,
@@ -104,22 +148,12 @@ class RenderPrograms:
             "memory_bytes": self.memory_bytes,
             "file_bytes": OUTPUT_MAX_BYTES,
         }
-        with os.fdopen(os.memfd_create("output"), "r+b") as output, os.fdopen(os.memfd_create("errors"), "r+b") as errors:
-            code = self._finished(name, plan, output, errors)
-            output.seek(0)
-            errors.seek(0)
-            printed, words = output.read(), errors.read().decode(errors="replace")
-        if len(printed) >= OUTPUT_MAX_BYTES:
-            raise LimitExceeded(f"{name} prints more than OUTPUT_MAX_BYTES={OUTPUT_MAX_BYTES} bytes: split the source")
-        if code:
-            raise self._failure(name, code, words)
-        return printed
 
     def _finished(self, name: str, plan: dict[str, Any], output: IO[bytes], errors: IO[bytes]) -> int:
         ours, theirs = socket.socketpair()
-        with ours, theirs, tempfile.TemporaryDirectory() as root:
+        with ours, theirs:
             process = subprocesses.start_blocking(
-                [sys.executable, "-I", "-S", jail.__file__, str(theirs.fileno())],
+                [sys.executable, "-I", "-S", jail.__file__ if self.has_namespaces else landlock.__file__, str(theirs.fileno())],
                 pass_fds=[theirs.fileno()],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -128,19 +162,24 @@ class RenderPrograms:
             try:
                 theirs.close()
                 with suppress(ConnectionError):  # the jail's exit code says why
-                    ours.sendall(json.dumps(plan | {"root": root}).encode() + b"\n")
+                    ours.sendall(json.dumps(plan).encode() + b"\n")
                 return process.wait(self.deadline_s)
             except subprocess.TimeoutExpired:
                 self.may_do_better = True
                 raise LimitExceeded(f"{name} did not finish in {self.deadline_s:g} s: give it less to do") from None
             finally:
+                if not self.has_namespaces:
+                    with suppress(ProcessLookupError):
+                        os.killpg(process.pid, signal.SIGKILL)
                 process.kill()
                 process.wait()
 
     def _failure(self, name: str, code: int, words: str) -> InvalidInput:
         if code == jail.EXIT_UNCONFINED:
             self.may_do_better = True
-            hint = f"Veil needs root or user namespaces, and {name} itself in the PATH, no script or snap that starts it"
+            hint = (
+                f"Veil needs root, user namespaces or Landlock, and {name} itself in the PATH, no script or snap that starts it"
+            )
             return InvalidInput(f"{name} cannot be confined here: {words.strip()}", hint=hint)
         if "out of memory" in words or "cannot allocate memory" in words:
             return LimitExceeded(f"{name} needs more than {self.memory_bytes >> 20} MB of memory: give it less to do")
@@ -153,6 +192,8 @@ class RenderPrograms:
 
 def how_to_install(name: str) -> str:
     """Returns the hint for a missing program."""
+    if name not in PINNED:
+        return f"run `apt install {name}` on each home node and then `veil gitops reconcile`, or commit the program's output"
     return (
         f"`veil gitops install` installs {name} {PINNED[name].version}: run it on each home node and then "
         "`veil gitops reconcile`, or on your machine for `veil apply -k` (docs/how-to/deploy-from-git.md)"
