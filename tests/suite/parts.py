@@ -120,6 +120,7 @@ _SLOW_E2E = (
     "tests/e2e/placement/test_apart.py",
     "tests/e2e/placement/test_takeovers.py::test_a_job_s_replicas_follow_each_other_in_one_place",
     "tests/e2e/data/steps",
+    "tests/e2e/data/test_life_of_a_source.py",
     "tests/e2e/data/test_study.py",
     "tests/e2e/test_faults.py::test_a_killed_nodes_containers_are_adopted",
 )
