@@ -23,6 +23,7 @@ from tests.integration.gitops.git_servers import HttpsServer, Work, workload
 from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.gitops.memory_commit import MemoryCommit, config, flux
 from veil.cli.diagnosis.local_checks import render_finding
+from veil.confinement import jail
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
 from veil.gitops.fetch.downloads import Downloads
 from veil.gitops.fetch.refs import ResolvedRef
@@ -302,7 +303,10 @@ def test_an_error_names_the_file(files: dict[str, str], words: str) -> None:
         specs(files)
 
 
-def test_a_program_reaches_no_server_and_no_file_of_the_machine(charts: ChartServer, tmp_path: Path) -> None:
+@pytest.mark.parametrize("has_namespaces", [True, False])
+def test_a_program_reaches_no_server_and_no_file_of_the_machine(
+    charts: ChartServer, tmp_path: Path, has_namespaces: bool
+) -> None:
     charts.files["/a.yaml"] = config("a").encode()
     (tmp_path / "a.yaml").write_text(config("a"))
     command = ["kustomize", "build", "--load-restrictor=LoadRestrictionsNone"]
@@ -310,7 +314,7 @@ def test_a_program_reaches_no_server_and_no_file_of_the_machine(charts: ChartSer
         (tmp_path / "kustomization.yaml").write_text(text := f"resources: ['{resource}']")
         subprocess.run([*command, tmp_path], env={"PATH": PATH}, check=True, capture_output=True)
         with pytest.raises(InvalidInput, match="accumulating resources"):
-            RenderPrograms(PATH).run([*command, "/work"], {"kustomization.yaml": text.encode()})
+            RenderPrograms(PATH, has_namespaces=has_namespaces).run([*command, "/work"], {"kustomization.yaml": text.encode()})
     assert len(charts.asked) == 1
 
 
@@ -321,9 +325,10 @@ def test_a_program_reaches_no_server_and_no_file_of_the_machine(charts: ChartSer
         ('{{ repeat 999999999 "x" }}', 30, "memory"),
     ],
 )
-def test_a_program_has_bounds(template: str, deadline_s: float, words: str) -> None:
+@pytest.mark.parametrize("has_namespaces", [True, False])
+def test_a_program_has_bounds(template: str, deadline_s: float, words: str, has_namespaces: bool) -> None:
     greedy = ChartRelease(chart={name: text.encode() for name, text in chart("", template).items()}, name="a", namespace="a")
-    programs = RenderPrograms(PATH)
+    programs = RenderPrograms(PATH, has_namespaces=has_namespaces)
     programs.checked_version("helm")
     programs.deadline_s = deadline_s
     with pytest.raises(LimitExceeded, match=words):
@@ -354,3 +359,43 @@ def test_no_error_shows_a_decrypted_value() -> None:
     }
     with pytest.raises(ManifestInvalid, match=r"bad: \*{3} \*{3} \*{3}$"):
         specs(files)
+
+
+def test_all_programs_work_where_the_jail_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "refused.py").write_text(f"raise SystemExit({jail.EXIT_UNCONFINED})")
+    monkeypatch.setattr(jail, "__file__", str(tmp_path / "refused.py"))
+    files = chart("live/charts/db", name="db") | {
+        "live/charts/db/values.yaml": "word: none",
+        "live/kustomization.yaml": "{resources: [a.yaml], helmCharts: [{name: db, releaseName: db, valuesInline: {word: hi}}]}",
+        "live/a.yaml": encrypted(secret("login", word=SECRET)),
+    }
+    words = {name: spec["data"]["word"] for name, spec in specs(files).items()}
+    assert words == {"db": "hi", "login": base64.b64encode(SECRET.encode()).decode()}
+
+
+def test_a_folder_of_jsonnet_is_run_with_its_imports() -> None:
+    files = {
+        "live/all.jsonnet": "function(names=['a', 'b']) std.map(import '../lib/map.libsonnet', names)",
+        "lib/map.libsonnet": "function(n) {apiVersion: 'v1', kind: 'ConfigMap', metadata: {name: n}, data: {w: importstr 'w'}}",
+    }
+    assert specs(files | {"lib/w": "hi"}) == {name: {"data": {"w": "hi"}} for name in "ab"}
+    assert specs(files | {"live/c.yaml": config("c")}).keys() == {"c"}
+    with pytest.raises(ManifestInvalid, match=r"live/all.jsonnet: jsonnet: .*lib/map.libsonnet:1"):
+        specs(files)
+
+
+def test_a_release_takes_its_chart_from_a_generated_artifact() -> None:
+    copies = [{"from": "@git/db", "to": "@artifact/"}, {"from": "@git/own.yaml", "to": "@artifact/db/values.yaml"}]
+    files = chart("db") | {
+        "own.yaml": "word: hi",
+        "live/a.yaml": flux("HelmRelease", "db", chartRef={"kind": "ExternalArtifact", "name": "db"}),
+        "live/b.yaml": flux(
+            "ArtifactGenerator", "a", sources=[OWN | {"alias": "git"}], artifacts=[{"name": "db", "copy": copies}]
+        ),
+    }
+    assert specs(files)["db"]["data"]["word"] == "hi"
+
+
+def test_a_chart_may_give_its_objects_in_any_order() -> None:
+    template = '{{ range splitList "" (shuffle "abcdefgh") }}\n---\n' + config("{{ . }}", word="{{ . }}") + "\n{{ end }}"
+    assert list(specs(chart("live", template)).items()) == [(name, {"data": {"word": name}}) for name in "abcdefgh"]

@@ -123,3 +123,46 @@ def test_a_source_that_other_folders_describe_in_two_ways_is_refused() -> None:
 
 def test_a_secret_is_also_known_as_a_url_and_json_spell_it() -> None:
     assert {"p%40ss%22w+rd", 'p@ss\\"w rd'} <= forms_of('p@ss"w rd')
+
+
+def generated(*copies: dict[str, Any]) -> dict[str, Any]:
+    """Returns the data of an artifact's ConfigMaps by their files."""
+    files = {path: config(path[-6], **{path[-6]: "1"}) for path in ("apps/web/a.yaml", "apps/web/old/b.yaml", "c.yaml")}
+    artifacts = [{"name": "web", "copy": copies}]
+    files["live/a.yaml"] = kustomization("web", path="./", sourceRef={"kind": "ExternalArtifact", "name": "web"})
+    files["live/b.yaml"] = flux("ArtifactGenerator", "all", sources=[OWN | {"alias": "git"}], artifacts=artifacts)
+    return {given.file: given.obj["spec"]["data"] for given in rendered(MemoryCommit(files), "live").objects}
+
+
+@pytest.mark.parametrize(
+    ("origin", "target", "exclude", "paths"),
+    [
+        ("apps/web/**", "", [], {"a.yaml", "old/b.yaml"}),
+        ("apps/**", "x/", ["old"], {"x/web/a.yaml"}),
+        ("apps/web/", "x", ["old/**"], {"x/web/a.yaml"}),
+        ("apps/*/*.yaml", "x/", [], {"x/apps/web/a.yaml"}),
+        ("apps/web/a.yaml", "x/", [], {"x/a.yaml"}),
+        ("c.yaml", "x.yaml", [], {"x.yaml"}),
+    ],
+)
+def test_an_artifact_has_what_its_generator_copies(origin: str, target: str, exclude: list[str], paths: set[str]) -> None:
+    assert generated({"from": f"@git/{origin}", "to": f"@artifact/{target}", "exclude": exclude}).keys() == paths
+
+
+def test_a_later_copy_overwrites_or_merges_and_a_wrong_one_is_refused() -> None:
+    first, second = ({"from": f"@git/{path}", "to": "@artifact/x.yaml"} for path in ("apps/web/a.yaml", "c.yaml"))
+    assert generated(first, second) == {"x.yaml": {"c": "1"}}
+    assert generated(first, second | {"strategy": "Merge"}) == {"x.yaml": {"a": "1", "c": "1"}}
+    for wrong, words in (
+        ({"from": "@git/typo"}, "no file matches"),
+        ({"from": "@typo/a"}, "@alias"),
+        ({"to": "@artifact/../a"}, "leads out"),
+    ):
+        with pytest.raises(ManifestInvalid, match=words):
+            generated(first | wrong)
+
+
+def test_a_folder_that_needs_its_kustomizations_variables_says_so() -> None:
+    with pytest.raises(ManifestInvalid) as caught:
+        rendered(MemoryCommit({"app/a.yaml": config("${NAME}")}), "app")
+    assert "postBuild" in caught.value.hint

@@ -66,6 +66,11 @@ class OwnBuild:
     def is_chart(self, folder: str) -> bool:
         return CHART in self.files.folder(folder) and not self._ignored.is_ignored(CHART)
 
+    def jsonnet_in(self, folder: str) -> list[str]:
+        """Returns the folder's own files of Jsonnet."""
+        names = [name for name in self.files.folder(folder) if name.endswith(".jsonnet") and not name.startswith(".")]
+        return [join(folder, name) for name in names if not self._ignored.is_ignored(name)]
+
     def manifests_below(self, folder: str, *, as_flux: bool = False) -> list[str]:
         """Returns the files of a folder without a kustomization; each once, whichever links lead there.
 

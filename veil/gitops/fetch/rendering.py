@@ -9,7 +9,7 @@ from posixpath import join
 
 import msgspec
 
-from veil.errors import FieldError, InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
+from veil.errors import FieldError, LimitExceeded, ManifestInvalid, RenderFailed
 from veil.gitops.build.files import CommitFiles, below
 from veil.gitops.build.kustomization import kustomization_in
 from veil.gitops.build.objects import CHART, OwnBuild
@@ -22,6 +22,7 @@ from veil.gitops.render.charts import chart_in
 from veil.gitops.render.checking import ObjectCheck
 from veil.gitops.render.folders import FolderRenderer
 from veil.gitops.render.helm import ChartRelease
+from veil.gitops.render.jsonnet import jsonnet_objects
 from veil.gitops.render.output import rendered_twice
 from veil.gitops.render.ports import OtherServers
 from veil.gitops.render.programs import RenderPrograms
@@ -124,6 +125,13 @@ def _followed(path: str, own: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[
             inputs.warnings += release.warnings(join(folder, ""))
         return objects, root
     paths = own.manifests_below(folder, as_flux=BOOTSTRAP in files.folder(folder))
-    if not paths and any(name.endswith(".jsonnet") for name in files.folder(folder)):
-        raise InvalidInput("has only Jsonnet, which Veil does not run: commit its output")
-    return renderer.resources(files, paths), SyncUnit()
+    objects = renderer.resources(files, paths)
+    for file in own.jsonnet_in(folder):
+        if paths:  # they may be its output
+            inputs.warnings.append(
+                FieldError("", "is not run, since its folder has manifests: move it to a folder of its own", file)
+            )
+            continue
+        with renderer.problems.collected(Located(None, file)):
+            objects += jsonnet_objects(files, file, renderer.programs)
+    return objects, SyncUnit()

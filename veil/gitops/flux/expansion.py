@@ -7,7 +7,7 @@ from veil.errors import FieldError, InvalidInput, LimitExceeded
 from veil.gitops.build.objects import OBJECTS_MAX
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.units import ROOT, TIMEOUT_DEFAULT_S, SyncUnit
-from veil.gitops.flux.inputs import SOURCE_KINDS, FluxInputs, InputMissing
+from veil.gitops.flux.inputs import GENERATOR, SOURCE_KINDS, FluxInputs, InputMissing
 from veil.gitops.flux.kustomizations import folder_of, kustomization_objects
 from veil.gitops.flux.releases import release_objects
 from veil.gitops.flux.specs import FluxKustomizationSpec, FluxReleaseSpec, FluxUnitSpec, spec_of
@@ -93,7 +93,7 @@ class FluxExpansion:
         name = f"{obj.kind} {self._inputs.namespace_of(obj)}/{obj.name}"
         if group in _WITHOUT_EFFECT:
             self._inputs.warnings.append(obj.error(("kind",), f"{name} is left out: {_WITHOUT_EFFECT[group]}"))
-        elif obj.kind not in (*_INSTRUCTIONS, *SOURCE_KINDS):
+        elif obj.kind not in (*_INSTRUCTIONS, *SOURCE_KINDS, GENERATOR):
             raise InvalidInput(f"{obj.kind} of Flux is not supported: name the files by a GitRepository or an OCIRepository")
         elif name in self._instructions and name != obj.unit:
             raise InvalidInput(f"{name} already exists, in {self._instructions[name].begins}")

@@ -11,7 +11,8 @@ from veil.gitops.build.files import CommitFiles
 from veil.gitops.build.origins import BuiltObject
 from veil.gitops.build.problems import invalid
 from veil.gitops.build.tree import EntryKind
-from veil.gitops.flux.specs import FluxReference, FluxSourceSpec, spec_of
+from veil.gitops.flux.artifacts import copy_into
+from veil.gitops.flux.specs import ArtifactCopy, FluxGeneratorSpec, FluxReference, FluxSourceSpec, spec_of
 from veil.gitops.render.archives import ArchiveTree, unpacked
 from veil.gitops.render.folders import FolderRenderer
 from veil.gitops.render.ports import SourceLogin
@@ -28,6 +29,7 @@ BOOTSTRAP = "flux-system"
 """`flux bootstrap` gives this name to its folder, and to the GitRepository of the repository itself."""
 
 SOURCE_KINDS = ("GitRepository", "HelmRepository", "OCIRepository", "HelmChart")
+GENERATOR, ARTIFACT = "ArtifactGenerator", "ExternalArtifact"
 
 StoredSpecs = Mapping[str, Obj]
 """Holds the specs of the namespace's ConfigMaps and Secrets, by ``KIND/NAME``."""
@@ -128,7 +130,9 @@ class FluxInputs:
         return self.renderer.servers.artifact(spec.url, _ref(spec), media_type, self.login(source, spec))
 
     def files_of(self, user: BuiltObject, ref: FluxReference) -> tuple[CommitFiles, str]:
-        """Returns the files of a GitRepository or an OCIRepository, and the patterns of those that it ignores."""
+        """Returns the files of a source, and the patterns of those that it ignores."""
+        if ref.kind == ARTIFACT:
+            return self._generated(user, ref), ""
         try:
             source, spec = self.source(user, ref)
         except InputMissing:
@@ -143,6 +147,26 @@ class FluxInputs:
         if ref.name == BOOTSTRAP or servers.is_followed(spec.url, _ref(spec)):
             return self.files, spec.ignore
         return self.files.beside(servers.repository(spec.url, _ref(spec), self.login(source, spec))), spec.ignore
+
+    def _generated(self, user: BuiltObject, ref: FluxReference) -> CommitFiles:
+        for (kind, namespace, _), generator in self.described.items():
+            if (kind, namespace) == (GENERATOR, ref.namespace or self.namespace_of(user)):
+                spec = spec_of(generator, FluxGeneratorSpec, self.warnings)
+                for artifact in spec.artifacts:
+                    if artifact.name == ref.name:
+                        return self._copied(generator, spec, artifact.copy)
+        raise InputMissing(f"no {GENERATOR} in these files makes the {ARTIFACT} {ref.name}: add it, or name a GitRepository")
+
+    def _copied(self, generator: BuiltObject, spec: FluxGeneratorSpec, copies: list[ArtifactCopy]) -> CommitFiles:
+        sources = {f"@{source.alias}": source for source in spec.sources if source.kind != ARTIFACT}
+        contents: dict[str, bytes] = {}
+        for copy in copies:
+            if (source := sources.get(copy.origin.partition("/")[0])) is None:
+                raise invalid(
+                    generator, ("spec",), f"{copy.origin} must begin with the @alias of a GitRepository or OCIRepository"
+                )
+            copy_into(contents, copy, *self.files_of(generator, source))
+        return self.files.beside(ArchiveTree(contents))
 
 
 def _sources_in(files: CommitFiles) -> list[BuiltObject]:

@@ -1,17 +1,14 @@
 """Renders what a Kustomization of Flux names."""
 
-import io
 from dataclasses import replace
-from pathlib import PurePosixPath
 from posixpath import relpath
 
-from dulwich.ignore import IgnoreFilter, read_ignore_patterns
-
 from veil.errors import InvalidInput
-from veil.gitops.build.files import CommitFiles, below
+from veil.gitops.build.files import below
 from veil.gitops.build.kustomization import kustomization_in
 from veil.gitops.build.objects import OwnBuild
 from veil.gitops.build.origins import BuiltObject
+from veil.gitops.flux.ignored import not_ignored
 from veil.gitops.flux.inputs import FluxInputs
 from veil.gitops.flux.specs import FluxKustomizationSpec
 from veil.gitops.flux.substitution import Substitution
@@ -42,7 +39,7 @@ def kustomization_objects(obj: BuiltObject, spec: FluxKustomizationSpec, inputs:
     folder, _ = files.find(folder_of(spec))
     paths = [folder]
     if not kustomization_in(files, folder):
-        paths = _not_ignored(
+        paths = not_ignored(
             files, OwnBuild(files, renderer.problems, renderer.ignore).manifests_below(folder, as_flux=True), ignore
         )
     if spec.patches or spec.images or spec.components or spec.name_prefix or spec.name_suffix:
@@ -54,17 +51,6 @@ def kustomization_objects(obj: BuiltObject, spec: FluxKustomizationSpec, inputs:
     return (
         [_substituted(built, variables, inputs) for built in objects] if variables or spec.post_build.substitute_from else objects
     )
-
-
-def _not_ignored(files: CommitFiles, paths: list[str], patterns: str) -> list[str]:
-    text = files.raw(".sourceignore") if ".sourceignore" in files.folder("") else b""
-    ignored = IgnoreFilter(read_ignore_patterns(io.BytesIO(text + b"\n" + patterns.encode())))
-
-    def is_ignored(path: str) -> bool:
-        names = (path, *(f"{parent}/" for parent in PurePosixPath(path).parents[:-1]))
-        return next((verdict for verdict in map(ignored.is_ignored, names) if verdict is not None), False)
-
-    return [path for path in paths if not is_ignored(path)]
 
 
 def _edited(fields: Obj, spec: FluxKustomizationSpec) -> Obj:

@@ -7,9 +7,11 @@ from typing import Any
 
 from veil.errors import InvalidInput, NotFound
 from veil.gitops.build.files import below
+from veil.gitops.build.objects import CHART
 from veil.gitops.build.origins import BuiltObject
-from veil.gitops.flux.inputs import FluxInputs
+from veil.gitops.flux.inputs import ARTIFACT, FluxInputs
 from veil.gitops.flux.specs import FluxChartSpec, FluxReleaseSpec, spec_of
+from veil.gitops.flux.values import merged_values, parsed_values
 from veil.gitops.render.archives import ArchiveTree
 from veil.gitops.render.charts import ChartFiles, chart_in, chart_of
 from veil.gitops.render.helm import ChartRelease
@@ -17,9 +19,6 @@ from veil.gitops.render.kustomize import post_rendered
 from veil.gitops.render.output import rendered_twice
 from veil.kube_rules.selectors import dig
 from veil.manifest.fates.marks import HELM_HOOK, values_in
-from veil.manifest.fates.sops import ciphertexts
-from veil.manifest.fates.verdicts import UNOPENED
-from veil.manifest.parse import documents
 from veil.types import Obj
 
 NAME_MAX_CHARS = 53
@@ -89,6 +88,10 @@ def _chart(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Chart
     if spec.chart_ref.kind == "HelmChart":
         chart = inputs.find(obj, spec.chart_ref)
         return _named_chart(chart, spec_of(chart, FluxChartSpec, inputs.warnings), inputs)
+    if spec.chart_ref.kind == ARTIFACT:
+        files, _ = inputs.files_of(obj, spec.chart_ref)
+        top = files.folder("")
+        return chart_in(files, next(iter(top)) if len(top) == 1 and CHART not in top else "", inputs.renderer.servers)
     return chart_of(inputs.artifact(*inputs.source(obj, spec.chart_ref)))
 
 
@@ -105,7 +108,7 @@ def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs) -> C
     values = None
     for name in spec.values_files:
         try:
-            values = _merged(values or {}, _parsed(files.text(files.find(below("", name))[0]), name))
+            values = merged_values(values or {}, parsed_values(files.text(files.find(below("", name))[0]), name))
         except NotFound:
             if not spec.ignore_missing_values_files:
                 raise
@@ -124,30 +127,11 @@ def _values(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Obj:
         elif ref.target_path:
             targeted.append((ref.target_path, texts[ref.values_key]))
         else:
-            values = _merged(values, _parsed(texts[ref.values_key].encode(), f"{ref.kind} {ref.name}"))
-    values = _merged(values, spec.values)
+            values = merged_values(values, parsed_values(texts[ref.values_key].encode(), f"{ref.kind} {ref.name}"))
+    values = merged_values(values, spec.values)
     for path, text in targeted:
         values = _with_value(values, re.findall(r"\[\d{1,3}\]|(?:\\.|[^.\[])+", path), _typed(text))
     return values
-
-
-def _parsed(text: bytes, name: str) -> Obj:
-    values: Obj = {}
-    for document in documents(text, name):
-        if not isinstance(document.value, dict):
-            raise InvalidInput(f"the values in {name} must be a mapping")
-        if any(ciphertexts(document.value)):
-            raise InvalidInput(f"{name} {UNOPENED}")
-        values = _merged(values, document.value)
-    return values
-
-
-def _merged(earlier: Obj, later: Obj) -> Obj:
-    merged = earlier | later
-    for name, value in later.items():
-        if isinstance(value, dict) and isinstance(earlier.get(name), dict):
-            merged[name] = _merged(earlier[name], value)
-    return merged
 
 
 def _with_value(tree: Any, steps: list[str], value: object) -> Any:

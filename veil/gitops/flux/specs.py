@@ -80,6 +80,32 @@ class FluxSourceSpec(_Fields):
     suspend: bool = False
 
 
+class _GeneratorSource(FluxReference, kw_only=True):
+    alias: str
+
+
+class ArtifactCopy(_Fields):
+    origin: str = msgspec.field(name="from")
+    to: str
+    exclude: list[str] = []
+    strategy: Literal["Overwrite", "Merge"] = "Overwrite"
+    optional: bool = False
+
+
+class _Artifact(_Fields):
+    name: str
+    copy: list[ArtifactCopy]
+    revision: str = ""
+    origin_revision: str = ""
+
+
+class FluxGeneratorSpec(_Fields):
+    """Describes an ArtifactGenerator."""
+
+    sources: list[_GeneratorSource]
+    artifacts: list[_Artifact]
+
+
 class FluxUnitSpec(_Fields, kw_only=True):
     """Holds what a Kustomization and a HelmRelease share."""
 

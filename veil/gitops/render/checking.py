@@ -26,6 +26,7 @@ LOCAL_CONFIG = "config.kubernetes.io/local-config"
 
 _RUNS_AGAIN = "a sync starts the Job again once it is deleted: remove this field, or make the Job a hook"
 _NO_JOB = "the object is left out: only a Job, Pod, ConfigMap or Secret can be a hook of a removal or a failure"
+_UNSUBSTITUTED = "if Flux replaces a ${…} here, follow the folder of the Kustomization that has the `postBuild`"
 _AS_DEPLOYMENT = "Veil runs this ReplicaSet as a Deployment, so a new template replaces its pods"
 
 
@@ -84,6 +85,8 @@ class ObjectCheck:
                 return None
             verdicts = verdicts_on(obj, has_pods=False, in_sync=self.in_sync)
             if not (_note(obj, HELM_HOOK) and verdicts and verdicts[0].effect is Effect.LEFT_OUT):
+                if any("${" in text for text in texts_in(obj.value)):
+                    raise ManifestInvalid(error.errors, hint=f"{error.hint}; {_UNSUBSTITUTED}".removeprefix("; ")) from None
                 raise
             self.needless.append(verdicts[0].remark)  # a chart's hook that never runs may ask for anything
             return None

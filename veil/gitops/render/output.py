@@ -8,6 +8,7 @@ from dataclasses import replace
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid
 from veil.gitops.build.objects import OBJECTS_MAX
 from veil.gitops.build.origins import BuiltObject
+from veil.kube_rules.selectors import dig
 from veil.manifest.parse import documents
 
 _SEPARATOR = re.compile(rb"^---[ \t]*$", re.MULTILINE)
@@ -39,4 +40,17 @@ def rendered_twice(render: Callable[[], list[BuiltObject]], templates: Iterable[
     second = render()
     if len(first) != len(second):
         raise InvalidInput("the chart gives other objects each time: set the values that it leaves to chance")
-    return [obj if obj.value == twin.value else replace(obj, twin=twin.value) for obj, twin in zip(first, second, strict=True)]
+    lasting = set(map(_name_of, first)) & set(map(_name_of, second))
+
+    def place(obj: BuiltObject) -> str:
+        """A template that goes through a map's `keys` has another order each time. Random names are paired in their order."""
+        return _name_of(obj) if _name_of(obj) in lasting else ""
+
+    objects = []
+    for obj, twin in zip(sorted(first, key=place), sorted(second, key=place), strict=True):
+        objects.append(obj if obj.value == twin.value else replace(obj, twin=twin.value))
+    return objects
+
+
+def _name_of(obj: BuiltObject) -> str:
+    return str([dig(obj.value, path) for path in (["kind"], ["metadata", "namespace"], ["metadata", "name"])])

@@ -36,6 +36,7 @@ ERRORS_MAX = 50
 _INSTEAD = {
     "ReplicaSet": "write a Deployment",
     "ReplicationController": "write a Deployment",
+    "Rollout": "write a Deployment",
     "PersistentVolume": "persistent data is in directories of nodes, which a PersistentVolumeClaim gets without it",
     "IngressClass": "leave it out: home nodes serve each Ingress without a controller",
     **dict.fromkeys(("IngressRoute", "Route", "VirtualService", "HTTPProxy"), "write an Ingress"),
@@ -46,7 +47,9 @@ _INSTEAD = {
         ("Certificate", "Issuer", "ClusterIssuer"),
         "leave it out, and annotate the Ingress with cert-manager.io/cluster-issuer, or put a certificate into a Secret",
     ),
-    **dict.fromkeys(("SealedSecret", "ExternalSecret"), "apply a Secret, which Veil seals"),
+    **dict.fromkeys(
+        ("SealedSecret", "ExternalSecret"), "apply a Secret, which Veil seals, or commit one that SOPS has encrypted"
+    ),
     **dict.fromkeys(
         ("ServiceMonitor", "PodMonitor", "PrometheusRule"), "leave it out, and write the same into Prometheus' configuration"
     ),
