@@ -77,11 +77,13 @@ async def test_shared_processes_outlast_a_container_and_end_with_the_pod(machine
 
 
 async def test_a_guest_never_sees_the_runtime_prepare_a_container(machine: Machine) -> None:
-    """Until runc has changed its root, the new process lists the machine's mounts, the private containerd's among them."""
-    look = "while :; do for p in /proc/[2-9] /proc/[1-9][0-9]*; do while read a b c d at e; do "
-    look += "case $at in */rootfs) : > /tmp/seen;; esac; done < $p/mountinfo; done; done 2>/dev/null"
+    """Until runc has changed its root, the new process lists the machine's mounts. A container's begin with its own root."""
+    look = "while :; do for p in /proc/[0-9]*; do read first < $p/mountinfo && "
+    look += 'case $first in *" - overlay "*) ;; *) : > /tmp/seen;; esac; done; done 2>/dev/null'
     await run(machine, container("main", look))
-    await debug(machine, "debug", STAY, targetContainerName="main")
+    await machine.runtime.update(container_id(KEY, "main"), cpu_milli=1000)
+    for number in range(3):
+        await debug(machine, f"debug-{number}", STAY, targetContainerName="main")
     assert await output(machine, "main", "ls /tmp") == ""
 
 
