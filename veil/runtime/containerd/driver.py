@@ -260,7 +260,8 @@ class ContainerdRuntime:
             if task is not None:
                 await self._remove_task(id)
             if (spec := with_todays_profile(json.loads(record.spec.value))) is not None:
-                await self._update_record("spec", id=id, spec=spec_any(spec))
+                record.spec.CopyFrom(spec_any(spec))  # the launcher's specification comes from this copy
+                await self._update_record("spec", id=id, spec=record.spec)
             try:
                 await self._create_task(record, mounts)
                 return await self._let_go(record)
