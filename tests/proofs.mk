@@ -82,7 +82,7 @@ test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the member
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" VEIL_TEST_CLUSTER=members \
 		$(PYTEST) tests/e2e/founded tests/e2e/manual tests/e2e/test_restart.py
 
-test-year: setup $(GETH) $(COMETBFT) ## a founded cluster's first year under load: outages, a full disk, a move, a restore, an update (an hour; CHAPTERS=, MINUTES= of the long outage; root)
+test-year: setup $(GETH) $(COMETBFT) ## a founded cluster's first year under load: outages, a full disk, a move, a restore, an update (over an hour; CHAPTERS=, MINUTES= of the long outage; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/year
 
 test-growing: setup $(GETH) $(COMETBFT) ## two founders, one of them under systemd, grow to four, and place with the keys of each size (an hour; root)

@@ -139,10 +139,6 @@ async def move(year: Year) -> None:
 async def restore(year: Year) -> None:
     old, new = year.sites[2], await year.new_site("city")
     epoch = (await old.status())["keys"]["epoch"]
-
-    async def has_new_keys() -> object:
-        return ((await new.status())["keys"] or {}).get("epoch", 0) > epoch
-
     await old.run("kubectl create rolebinding staff --clusterrole view --user staff")
     await old.operator.follow(UPKEEP, "Back it up")
     for path in (old.operator.home / "node.backup", old.directory / "kubeconfig"):
@@ -153,12 +149,22 @@ async def restore(year: Year) -> None:
     await year.until(
         "the old kubeconfig shows the roles", partial(new.run, "kubectl --kubeconfig kubeconfig get rolebinding staff")
     )
+    await _until_new_keys(year, new, epoch)
+
+
+async def _until_new_keys(year: Year, site: Site, epoch: int) -> None:
+    """A restored machine has no share of the keys, so no other one can be spared before."""
+
+    async def has_new_keys() -> object:
+        return ((await site.status())["keys"] or {}).get("epoch", 0) > epoch
+
     await year.until("the keys have renewed themselves", has_new_keys, CEREMONY_S, every_s=15)
 
 
 async def late_restore(year: Year) -> None:
     """The others restart the chain without the lost machine. Its older backup still brings it back, also as a validator."""
     (clinic, lab, old, *_), new = year.sites, await year.new_site("city")
+    epoch = (await old.status())["keys"]["epoch"]
     await old.run(f"veil node backup {new.operator.home}/node.backup")
     await old.cut_power()
     await year.heal()
@@ -173,6 +179,7 @@ async def late_restore(year: Year) -> None:
     )
     for site in (lab, clinic):
         await site.run(f"{recover}/back.json --with city")
+    await _until_new_keys(year, new, epoch)
 
 
 async def second_machine(year: Year) -> None:
