@@ -198,6 +198,8 @@ def status_of(workload: Obj) -> Obj:
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields where the StatefulSet that ``workload`` was written as asks for something, and why nothing comes of it."""
     yield from OWNER.unheard(workload)
+    for name in filter(OWNER.noted(workload).pod.get, ("hostname", "subdomain")):
+        yield ("spec", "template", "spec", name), "is ignored: a StatefulSet names its pods by their numbers and its serviceName"
     claims = OWNER.kept_of(workload).get(TEMPLATES)
     for index, claim in enumerate(claims if isinstance(claims, list) else ()):
         for name in unmet(claim["spec"]) if "name" in _volume(claim) else ():

@@ -25,6 +25,7 @@ _CODES = {"operator": "In", "values": [1]}
 LEAST: dict[str, Obj] = {
     "DeploymentSpec": _OWNER,
     "DaemonSetSpec": _OWNER,
+    "PodDisruptionBudgetSpec": {"selector": {}},
     "StatefulSetSpec": _OWNER,
     "JobSpec": _JOB,
     "CronJobSpec": {"schedule": "@daily", "jobTemplate": {"spec": _JOB}},
@@ -122,6 +123,7 @@ BESIDE: dict[str, Obj] = {
 
 VALUES: dict[str, list[Any]] = {
     "PodSecurityContext.sysctls": [[{"name": "kernel.shm_rmid_forced", "value": "1"}]],
+    "PodDisruptionBudgetSpec.unhealthyPodEvictionPolicy": ["AlwaysAllow"],
     "ObjectMeta.labels": [{"app": "web", "b": "b"}],
     "ObjectMeta.finalizers": [["example.org/hold"]],
     "StatefulSetPersistentVolumeClaimRetentionPolicy.whenDeleted": ["Delete"],
