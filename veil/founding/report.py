@@ -70,15 +70,18 @@ def add_invitations(report: Obj, projection: Projection, invitations: Sequence[I
         report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
 
 
-def add_keys(report: Obj, epochs: Iterable[Obj]) -> None:
+def add_keys(report: Obj, epochs: Iterable[Obj], nodes: Sequence[Obj] = ()) -> None:
     for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]):
         report["keys"] = {name: spec[name] for name in ("epoch", "threshold", "parameters")} | {"members": len(spec["committee"])}
+        holders = [node for node in nodes if node["status"].get("peerID") in spec["committee"]]
+        if abstaining := sum(node["status"].get("abstainsInEpoch") == spec["epoch"] for node in holders):
+            report["keys"]["abstaining"] = abstaining
 
 
 def add_survival(report: Obj) -> None:
     """The report has its chain and its keys."""
     keys = report["keys"] or {"members": 0, "threshold": 0}
-    present = keys["members"]
+    present = max(keys["members"] - keys.get("abstaining", 0), keys["threshold"])
     if report["founders"]:  # an organisation that has gone stays in the committee until the next keys
         present = min(present, max(len(report["organisations"]), keys["threshold"]))
     report["spareMachines"] = spare_machines(_validators(report), present, keys["threshold"])

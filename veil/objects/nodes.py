@@ -8,7 +8,7 @@ from veil.mesh.ports import Member, PeerState
 from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import ClusterId, Obj
 from veil.wire.datasets import CONTACT_MAX_BYTES
-from veil.wire.presence import PresenceOfOneWhoAgrees, read_presence
+from veil.wire.presence import PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, read_presence
 
 _REACHABLE: dict[PeerState | None, tuple[str, str]] = {
     PeerState.ALIVE: ("True", "SwimAlive"),
@@ -48,8 +48,10 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
         "addresses": list(row.info.addresses) if row.info else [],
         "conditions": list(conditions.values()),
     }
-    for optional in ("organisation", "organisationName", "labelsVouchedBy", "datasets", "datasetSalt"):
+    for optional in ("organisation", "organisationName", "labelsVouchedBy", "datasets", "datasetSalt", "abstainsInEpoch"):
         status.pop(optional, None)
+    if isinstance(presence, PresenceOfOneWhoAbstains) and presence.abstains:
+        status["abstainsInEpoch"] = presence.abstains
     if row.info is not None and row.info.offers.datasets:
         status["datasets"] = [{"digest": one.digest.hex(), "contact": _plain(one.contact)} for one in row.info.offers.datasets]
         status["datasetSalt"] = cluster.hex()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.founding.report import add_survival, empty_report
+from veil.founding.report import add_keys, add_survival, empty_report
 from veil.founding.survival import spare_machines, survival, witness_advice
 
 
@@ -25,3 +25,13 @@ def test_an_expelled_holder_of_a_key_share_is_no_spare() -> None:
     report = empty_report("research", 3) | {"organisations": [{}, {}], "keys": {"members": 3, "threshold": 2}, "channel": True}
     add_survival(report)
     assert (report["spareMachines"], report["survives"][0]) == (0, "not yet the loss of a machine")
+
+
+@pytest.mark.parametrize(("abstains_in", "spare"), [(2, 0), (1, 1)])
+def test_a_restored_member_is_no_spare_until_the_next_keys(abstains_in: int, spare: int) -> None:
+    report = empty_report("research", 3) | {"organisations": [{}, {}, {}], "channel": True}
+    spec = {"epoch": 2, "threshold": 2, "parameters": "production", "committee": ["a", "b", "c"]}
+    restored = {"status": {"peerID": "c", "abstainsInEpoch": abstains_in}}
+    add_keys(report, [{"spec": spec, "status": {"phase": "Active"}}], [restored])
+    add_survival(report)
+    assert report["spareMachines"] == spare

@@ -58,8 +58,9 @@ async def _add_members(directory: Path, report: Obj) -> None:
 
 async def _add_keys(directory: Path, report: Obj) -> None:
     with BlockingClient(unix_config(directory / "api.sock")) as client:
-        node, epochs = own_node(client.list(NODES)["items"]), client.list(KEYEPOCHS)["items"]
-    add_keys(report, epochs)
+        nodes, epochs = client.list(NODES)["items"], client.list(KEYEPOCHS)["items"]
+    node = own_node(nodes)
+    add_keys(report, epochs, nodes)
     if standstill := standstill_condition([node]):
         report["next"].insert(0, f"all members: {standstill['message']}")
     are_due = report["keys"] or len(report["organisations"]) >= report["founders"]

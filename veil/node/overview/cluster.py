@@ -77,7 +77,7 @@ class ClusterOverview:
         report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
         report["rights"] = {one["metadata"]["name"]: self._rights(one) for one in self._store.list("Namespace")}
         parts.add_members(report, self._projection)
-        parts.add_keys(report, self._store.list("KeyEpoch"))
+        parts.add_keys(report, self._store.list("KeyEpoch"), self._store.list("Node"))
         try:
             async with asyncio.timeout(CHAIN_WAIT_S):
                 if ChainFiles(self._directory).genesis.exists():
