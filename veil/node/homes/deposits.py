@@ -9,16 +9,13 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from nacl.secret import SecretBox
-
 from veil.errors import VeilError
-from veil.fhe.sharing import split_secret
 from veil.identity import peer_id_text
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
+from veil.node.homes.shared_box import lock_box
 from veil.types import Clock, NamespaceId, PeerId
 from veil.wire.codec import encode
 from veil.wire.peers.services import NAMES_DEPOSIT, NamesDeposit
-from veil.wire.sealed import new_content_key, pad
 
 log = logging.getLogger(__name__)
 
@@ -70,9 +67,5 @@ class NameDeposits:
 
 
 def _seal(namespace: NamespaceId, names: bytes, committee: ShareHolders) -> _Sealed:
-    key = new_content_key().reveal()
-    box, shares = bytes(SecretBox(key).encrypt(pad(names))), split_secret(key, len(committee.members), committee.threshold)
-    deposits = {}
-    for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
-        deposits[member] = encode(NamesDeposit(namespace=namespace, box=box, number=number, share=share))
+    deposits = {member: encode(NamesDeposit(namespace, *share)) for member, share in lock_box(names, committee)}
     return _Sealed(names, committee, deposits)

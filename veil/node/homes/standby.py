@@ -6,23 +6,17 @@ It believes only what a threshold of members says alike. So one lying member can
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Collection
-from contextlib import suppress
-from itertools import combinations
-
-from nacl.exceptions import CryptoError
-from nacl.secret import SecretBox
+from collections.abc import Callable
 
 from veil.errors import VeilError
-from veil.fhe.sharing import join_secret
 from veil.identity import peer_id_text
 from veil.node.homes.committee import CommitteeLink, alive_among
+from veil.node.homes.shared_box import open_box
 from veil.node.peers.standby_names import CommitteeView
 from veil.types import NamespaceId, PeerId
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.peers.services import STANDBY_NAMES, NamesDeposit, StandbyAnswer, StandbyNames, StandbyQuestion
+from veil.wire.peers.services import STANDBY_NAMES, StandbyAnswer, StandbyNames, StandbyQuestion
 from veil.wire.peers.status import StatusRecord
-from veil.wire.sealed import unpad
 
 log = logging.getLogger(__name__)
 
@@ -42,7 +36,8 @@ async def ask_committee(
     answers = [answer for answer in replies if answer is not None]
     if len(answers) < committee.threshold:
         return None
-    digest, names = _open([answer.deposit for answer in answers if answer.deposit], committee.threshold) or (digest, names)
+    if opened := open_box([answer.deposit for answer in answers if answer.deposit], committee.threshold, StandbyNames):
+        digest, names = sha256(opened[0]), opened[1]
     votes = Counter(replica for answer in answers for replica in set(answer.replicas))
     return CommitteeView([replica for replica, count in votes.items() if count >= committee.threshold], names, digest)
 
@@ -54,13 +49,3 @@ async def _ask(link: CommitteeLink, member: PeerId, question: bytes) -> StandbyA
     except VeilError as error:
         log.debug("%s does not stand in for a home node: %s", peer_id_text(member)[-8:], error.message)
         return None
-
-
-def _open(deposits: Collection[NamesDeposit], threshold: int) -> tuple[bytes, StandbyNames] | None:
-    """Returns the digest and the content of a box that ``threshold`` members have."""
-    for box in {deposit.box for deposit in deposits}:
-        for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
-            with suppress(VeilError, CryptoError):  # a false share: other members may have true ones
-                key = join_secret({deposit.number: deposit.share for deposit in chosen})
-                return sha256(box), decode(unpad(SecretBox(key).decrypt(box)), StandbyNames)
-    return None

@@ -2,17 +2,11 @@
 
 import asyncio
 import logging
-from collections.abc import Collection
-from contextlib import suppress
-from itertools import combinations
-
-from nacl.exceptions import CryptoError
-from nacl.secret import SecretBox
 
 from veil.errors import VeilError
-from veil.fhe.sharing import join_secret
 from veil.manifest.references import values_of
 from veil.node.homes.committee import CommitteeLink, alive_among
+from veil.node.homes.shared_box import open_box
 from veil.node.parts.capability import CoreParts
 from veil.node.parts.circles import Duty
 from veil.placement.log.leaves import key_of
@@ -23,7 +17,6 @@ from veil.wire import compatibility
 from veil.wire.codec import decode, encode
 from veil.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.wire.placement.rounds import Renew
-from veil.wire.sealed import unpad
 
 log = logging.getLogger(__name__)
 
@@ -107,7 +100,8 @@ class UpdateFetcher:
             return ObjectKeys()
         members = alive_among(self._link.mesh, committee.members)
         deposits = await asyncio.gather(*(self._ask_member(member, question) for member in members))
-        return open_deposits(list(filter(None, deposits)), committee.threshold)
+        opened = open_box(list(filter(None, deposits)), committee.threshold, ObjectKeys)
+        return opened[1] if opened else ObjectKeys()
 
     async def _ask_member(self, member: PeerId, question: bytes) -> KeysDeposit | None:
         try:
@@ -116,13 +110,3 @@ class UpdateFetcher:
         except VeilError as error:
             log.debug("a member gives no share for changed objects: %s", error.message)
             return None
-
-
-def open_deposits(deposits: Collection[KeysDeposit], threshold: int) -> ObjectKeys:
-    """Returns the keys in a box that ``threshold`` members have; none without one."""
-    for box in {deposit.box for deposit in deposits}:
-        for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
-            with suppress(VeilError, CryptoError):  # a false share: other members may have true ones
-                key = join_secret({deposit.number: deposit.share for deposit in chosen})
-                return decode(unpad(SecretBox(key).decrypt(box)), ObjectKeys)
-    return ObjectKeys()

@@ -5,14 +5,12 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from nacl.secret import SecretBox
-
 from veil.errors import VeilError
-from veil.fhe.sharing import split_secret
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.references import Objects, changeable, sealed_generation
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
+from veil.node.homes.shared_box import lock_box
 from veil.node.parts.capability import CoreParts
 from veil.objects import revisions
 from veil.placement.holder import Holder
@@ -25,7 +23,6 @@ from veil.wire.codec import decode, encode
 from veil.wire.objects import KINDS, object_id
 from veil.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.wire.placement.rounds import Renew
-from veil.wire.sealed import new_content_key, pad
 
 log = logging.getLogger(__name__)
 
@@ -126,9 +123,5 @@ def _has_ended(workload: Anchored) -> bool:
 
 
 def _deposits(workload: Anchored, keys: ObjectKeys, committee: ShareHolders) -> dict[PeerId, bytes]:
-    key = new_content_key().reveal()
-    box, shares = bytes(SecretBox(key).encrypt(pad(encode(keys)))), split_secret(key, len(committee.members), committee.threshold)
-    deposits = {}
-    for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
-        deposits[member] = encode(KeysDeposit(workload.object_id, workload.generation, box, number, share))
-    return deposits
+    shares = lock_box(encode(keys), committee)
+    return {member: encode(KeysDeposit(workload.object_id, workload.generation, *share)) for member, share in shares}

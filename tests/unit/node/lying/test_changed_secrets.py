@@ -15,11 +15,12 @@ from veil.api.kinds import SECRET, WORKLOAD
 from veil.api.kubernetes.unreached import unreached_by
 from veil.manifest.references import gathered
 from veil.mesh.ports import PeerState
+from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
 from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
 from veil.node.parts.circles import Duty
 from veil.node.updates.capability import UpdatesCapability
-from veil.node.updates.fetching import HOME_PATIENCE_S, open_deposits
+from veil.node.updates.fetching import HOME_PATIENCE_S
 from veil.placement.gate.claims import ReplicaClaim
 from veil.wire.codec import decode, encode
 from veil.wire.compatibility import ENDORSEMENTS
@@ -102,7 +103,8 @@ async def test_two_members_stand_in_for_a_dead_home_node_and_only_to_the_holder(
     for false in false_claims(world, claim):
         assert not await ask(liar, STANDBY_KEYS, false)
     first = decode(await ask(world.host, STANDBY_KEYS, claim), KeysDeposit)
-    assert (open_deposits([third], 1), open_deposits([spoilt, first, second], 2)) == (ObjectKeys(), keys)
+    assert open_box([third], 1, ObjectKeys) is None
+    assert open_box([spoilt, first, second], 2, ObjectKeys) == (first.box, keys)
 
 
 async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world, tmp_path):

@@ -1,0 +1,44 @@
+"""Locks a message in a box that only a threshold of the committee's members can open together."""
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from itertools import combinations
+from typing import NamedTuple, TypeVar
+
+from nacl.exceptions import CryptoError
+from nacl.secret import SecretBox
+
+from veil.errors import VeilError
+from veil.fhe.sharing import join_secret, split_secret
+from veil.node.homes.committee import ShareHolders
+from veil.types import PeerId
+from veil.wire.codec import Message, decode
+from veil.wire.peers.services import NamesDeposit
+from veil.wire.peers.updates import KeysDeposit
+from veil.wire.sealed import new_content_key, pad, unpad
+
+M = TypeVar("M", bound=Message)
+
+
+class BoxShare(NamedTuple):
+    box: bytes
+    number: int
+    share: bytes
+
+
+def lock_box(content: bytes, committee: ShareHolders) -> Iterator[tuple[PeerId, BoxShare]]:
+    """Yields each member with the box and its share of the key."""
+    key = new_content_key().reveal()
+    box, shares = bytes(SecretBox(key).encrypt(pad(content))), split_secret(key, len(committee.members), committee.threshold)
+    for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
+        yield member, BoxShare(box, number, share)
+
+
+def open_box(deposits: Collection[NamesDeposit | KeysDeposit], threshold: int, form: type[M]) -> tuple[bytes, M] | None:
+    """Returns a box that ``threshold`` members have, and its content."""
+    for box in {deposit.box for deposit in deposits}:
+        for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
+            with suppress(VeilError, CryptoError):  # a false share: other members may have true ones
+                key = join_secret({deposit.number: deposit.share for deposit in chosen})
+                return box, decode(unpad(SecretBox(key).decrypt(box)), form)
+    return None
