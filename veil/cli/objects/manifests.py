@@ -10,7 +10,7 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.output import print_warning
-from veil.errors import AlreadyExists, ConfigInvalid, FieldError, Forbidden, ManifestInvalid
+from veil.errors import AlreadyExists, ConfigInvalid, FieldError, Forbidden, ManifestInvalid, NotFound
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
@@ -65,9 +65,9 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
 
 
 def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
-    """Returns the objects without roles for ServiceAccounts, and warns of each.
+    """Returns the objects without roles for ServiceAccounts and budgets that the node would refuse, and warns of each.
 
-    Those that the node at ``connection`` stores are kept: the stored one may still count for a person.
+    Roles that the node at ``connection`` stores are kept: the stored one may still count for a person.
     """
     from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
 
@@ -75,9 +75,30 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
     for given in objects:
         if is_for_accounts(given.obj, beside) and not (connection and _is_stored(given.obj, connection, namespace)):
             print_warning(str(FieldError("kind", f"{given.obj['kind']} is left out: {NO_TOKENS}", given.file, given.line)))
+        elif connection and (why := _why_no_budget(given.obj, connection, namespace)):
+            print_warning(str(FieldError("kind", f"{given.obj['kind']} is left out: {why}", given.file, given.line)))
         else:
             kept.append(given)
     return kept
+
+
+def _why_no_budget(obj: "Obj", connection: NodeConnection, namespace: str) -> str:
+    """Release 0.8.0 left all budgets out, so its nodes and the roles of its users know none."""
+    from veil.client.kinds import DISRUPTION_BUDGETS
+
+    if obj["kind"] != DISRUPTION_BUDGETS.kind:
+        return ""
+    where = obj["metadata"].get("namespace") or connection.namespace(namespace)
+    try:
+        with connection.client() as client:
+            client.find(DISRUPTION_BUDGETS, obj["metadata"]["name"], where)
+            with suppress(Forbidden):
+                client.list(DISRUPTION_BUDGETS, where)
+    except Forbidden:
+        return "your role needs poddisruptionbudgets in the group veil.dev"
+    except NotFound:
+        return "this node serves none: update it"
+    return ""
 
 
 def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":

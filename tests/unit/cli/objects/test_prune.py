@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from http.client import HTTPMessage
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from unittest.mock import Mock
 from urllib.error import HTTPError
 from urllib.request import Request
 
@@ -16,7 +17,9 @@ from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress, with_ending_claims
 from tests.unit.cli.invocation import Veil
 from veil.cli.objects.manifest_urls import Redirects
+from veil.client.blocking import BlockingClient
 from veil.client.kinds import WORKLOADS
+from veil.errors import Forbidden, NotFound
 from veil.manifest.parse import GIVEN_FILE
 from veil.manifest.schemas import ANCHORED_KINDS
 
@@ -174,3 +177,15 @@ def test_a_server_that_proves_who_it_is_leads_to_no_other() -> None:
         Redirects().redirect_request(
             Request("https://a.example/x"), io.BytesIO(), 302, "Found", HTTPMessage(), "http://a.example/x"
         )
+
+
+@pytest.mark.parametrize(("call", "error"), [("find", Forbidden("no")), ("list", NotFound("no"))], ids=["role", "node"])
+async def test_a_budget_that_an_older_role_or_node_refuses_is_left_out(
+    veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, call: str, error: Exception
+) -> None:
+    path = tmp_path / "budget.yaml"
+    path.write_text("{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web}, spec: {minAvailable: 1}}")
+    assert "created" in (await veil("apply", "-f", str(path))).out
+    monkeypatch.setattr(BlockingClient, call, Mock(side_effect=error))
+    code, out, err = await veil("apply", "-f", str(path))
+    assert (code, out, "PodDisruptionBudget is left out" in err) == (0, "", True)
