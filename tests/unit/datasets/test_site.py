@@ -139,7 +139,8 @@ def test_every_field_of_a_template_has_been_judged() -> None:
     template = schema["properties"]["spec"]["properties"]["template"]["properties"]
     judged = """
         command args env envFrom workingDir volumeMounts volumes lifecycle startupProbe readinessProbe livenessProbe image
-        securityContext hostNetwork hostPID hostIPC uplink ports hostAliases dnsConfig containers initContainers"""
+        securityContext hostNetwork hostPID hostIPC uplink ports hostAliases dnsConfig containers initContainers
+        podRules shareProcessNamespace"""
     harmless = """
         name metadata restartPolicy identity backoffLimit podFailurePolicy successPolicy activeDeadlineSeconds fencing network
         terminationGracePeriodSeconds runtimeClass runtimeClassName dnsPolicy imagePullSecrets imagePullPolicy resources
