@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from tests.unit.pods.objects.every_field import EVERYTHING_HERE, OBJECTS, every_field
-from tests.unit.pods.objects.instances import instance_of, workload
+from tests.unit.pods.objects.instances import container, instance_of, rendered, workload
 from veil.agent.plan.references import in_place
 from veil.errors import VeilError
 from veil.manifest.kubernetes.once import once_field
@@ -48,6 +48,8 @@ ELSEWHERE = {
     "containers.restartPolicy": "always so, where it is",
     **dict.fromkeys(_under("podFailurePolicy.rules.onPodConditions.", "type", "status"), "test_controllers.py"),
     **dict.fromkeys(_under("successPolicy.rules.", "succeededIndexes", "succeededCount"), "about all replicas together"),
+    **dict.fromkeys(_under("podRules.", "subdomain", "setHostnameAsFQDN"), "a full name would show the cluster's own namespace"),
+    **dict.fromkeys(("podRules.indexed", "shareProcessNamespace", "containers.volumeMounts.subPathExpr"), "a test below"),
     "dnsPolicy": "the pod's network merges it: test_containers.py",
     **dict.fromkeys(_under("dnsConfig.", "nameservers", "searches", "options.name", "options.value"), "as dnsPolicy"),
     **dict.fromkeys(_under("securityContext.", "seccompProfile.type", "fsGroupChangePolicy"), _ALWAYS),
@@ -160,6 +162,19 @@ def test_every_field_of_the_template_counts() -> None:
 
 def test_the_tables_name_fields_of_the_schema() -> None:
     assert {*ELSEWHERE, *REFUSED, *OTHER_VALUES, *NAMES_OF_PARTS} - set(map(general, LEAVES)) == set()
+
+
+def test_a_pod_gets_its_indexed_name_shared_processes_and_expanded_folders() -> None:
+    mounts = [{"name": "scratch", "mountPath": "/scratch", "subPathExpr": "$(PART)"}]
+    template = {
+        "podRules": {"indexed": True},
+        "shareProcessNamespace": True,
+        "volumes": [{"name": "scratch", "emptyDir": {}}],
+        "containers": [container(env=[{"name": "PART", "value": "left"}], volumeMounts=mounts)],
+    }
+    pod = rendered(template).controller["spec"]["template"]["spec"]
+    assert (pod["hostname"], pod["shareProcessNamespace"]) == (f"{DESIRED.workload}-{DESIRED.key.replica}", True)
+    assert pod["containers"][0]["volumeMounts"][0]["subPath"] == "left"
 
 
 def test_no_pod_is_made_for_a_slot() -> None:
