@@ -90,7 +90,7 @@ $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
 		go install $(GO_QUICK) $(GO_PACKAGES_$(TOOL))
 
 # Kubernetes' conformance tests, what runs them, and what their images hold. One setting for all, so a package is compiled once.
-SUITE_GO := CGO_ENABLED=0 GOGC=400 nice go -C bench/virtual_node/suite
+SUITE_GO := CGO_ENABLED=0 GOGC=400 nice go -C bench/conformance/suite
 .setup/conformance: | .setup
 	@command -v go >/dev/null || { echo "Go is not installed, and it builds $(TOOL): see https://go.dev/doc/install" >&2; exit 1; }
 	@echo "==> e2e.test, ginkgo, agnhost and pause in $@"

@@ -1,11 +1,12 @@
-"""A run of the conformance tests is good only if enough pass, and the manual explains each of the others."""
+"""A run of the conformance tests is good only if enough pass, and the manual lists exactly the others."""
 
 import json
 
 import pytest
 
-from bench.virtual_node.verdict import LEAST_PASSED, TESTS, objections, outcomes_in
+from bench.conformance.verdict import Expected, objections, outcomes_in
 
+WHOLE = TESTS, LEAST_PASSED = Expected(tests=9, least_passed=6)
 PAGE = "# Node\n## Conformance\n| `[sig-node] known` | a reason |\n| `[sig-node] bare` | |\n## Next\n| `[sig-node] late` | so |\n"
 
 
@@ -30,7 +31,8 @@ def test_the_report_counts_what_ran_and_what_broke() -> None:
     [
         (LEAST_PASSED, TESTS - LEAST_PASSED, "known", True, True),
         (LEAST_PASSED - 1, TESTS - LEAST_PASSED + 1, "known", True, False),
-        (TESTS - 1, 0, "", True, False),
+        (TESTS - 2, 1, "known", True, False),
+        (TESTS, 0, "", True, False),
         (TESTS - 1, 1, "bare", True, False),
         (TESTS - 1, 1, "late", True, False),
         (1, 1, "known", False, True),
@@ -40,4 +42,8 @@ def test_the_report_counts_what_ran_and_what_broke() -> None:
 )
 def test_the_verdict(passed: int, failed: int, name: str, is_whole: bool, is_good: bool) -> None:
     outcomes = {str(number): "" for number in range(passed)} | {f"[sig-node] {name} {number}": "no" for number in range(failed)}
-    assert (not objections(outcomes, PAGE, is_whole=is_whole)) == is_good
+    assert (not objections(outcomes, PAGE, WHOLE if is_whole else None)) == is_good
+
+
+def test_a_listed_test_has_to_fail() -> None:
+    assert objections({"[sig-node] known": ""}, PAGE, None) == ["the manual lists, but it passed: [sig-node] known"]

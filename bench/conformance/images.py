@@ -13,6 +13,13 @@ from veil.types import Obj
 BUILT = CHECKOUT / ".setup/conformance"
 CURL = Path("/usr/bin/curl")
 _WEB_SERVER = ["sh", "-c", "trap 'exit 0' TERM; echo 'It works!' >/tmp/index.html; httpd -f -h /tmp & wait"]
+_PAGES = "/usr/local/apache2/htdocs"
+"""Tests make a Pod of httpd unready by moving its index.html from here to /tmp."""
+_HTTPD = [
+    "sh",
+    "-c",
+    f"trap 'exit 0' TERM; mkdir -p {_PAGES}; echo 'It works!' >{_PAGES}/index.html; httpd -f -h {_PAGES} & wait",
+]
 
 
 def suite_images() -> Iterator[tuple[str, Path]]:
@@ -28,7 +35,8 @@ def suite_images() -> Iterator[tuple[str, Path]]:
     configs: dict[str, Obj] = {
         "e2e-test-images/agnhost:2.56": {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]},
         "e2e-test-images/busybox:1.37.0-1": {"Cmd": ["sh"], "Env": ["PATH=/usr/local/bin:/bin"]},
-        "e2e-test-images/httpd:2.4.38-4": {"Cmd": _WEB_SERVER},
+        "e2e-test-images/httpd:2.4.38-4": {"Cmd": _HTTPD},
+        "e2e-test-images/httpd:2.4.39-4": {"Cmd": _HTTPD},
         "e2e-test-images/nginx:1.14-4": {"Cmd": _WEB_SERVER},
         "e2e-test-images/nonewprivs:1.3": {"Cmd": ["nnp"]},
         "e2e-test-images/nonroot:1.4": {"Cmd": ["sh"], "User": "1234"},

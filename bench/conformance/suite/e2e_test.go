@@ -1,4 +1,4 @@
-// Kubernetes' e2e.test with only the packages that hold the [sig-node] conformance tests. They are linked unmodified.
+// Kubernetes' e2e.test with only the packages of the conformance tests that Veil runs. They are linked unmodified.
 package suite
 
 import (
@@ -10,10 +10,13 @@ import (
 	"k8s.io/kubernetes/test/e2e/framework"
 	"k8s.io/kubernetes/test/e2e/framework/config"
 
+	_ "k8s.io/kubernetes/test/e2e/apps"
 	_ "k8s.io/kubernetes/test/e2e/common/node"
+	_ "k8s.io/kubernetes/test/e2e/common/storage"
 	_ "k8s.io/kubernetes/test/e2e/framework/debug/init"
 	_ "k8s.io/kubernetes/test/e2e/framework/node/init"
 	_ "k8s.io/kubernetes/test/e2e/node"
+	_ "k8s.io/kubernetes/test/e2e/storage"
 	_ "k8s.io/kubernetes/test/utils/format"
 )
 
@@ -23,6 +26,9 @@ func TestMain(m *testing.M) {
 	framework.RegisterClusterFlags(flag.CommandLine)
 	flag.Parse()
 	framework.AfterReadingAllFlags(&framework.TestContext)
+	if *emptiesNamespaces {
+		framework.TestContext.CreateTestingNS = namespaceThatIsEmptied
+	}
 	os.Exit(m.Run())
 }
 
