@@ -1,9 +1,11 @@
 """From a user's command to running containers: ``python -m bench.apply [--beside kubernetes swarm] [--rows three] [--json]``.
 
-Three nodes of ``veil dev up`` get Deployments by ``veil apply``; what runs is read from the kernel. A Kubernetes with two nodes
-gets the same file by ``kubectl apply``, and a Docker Swarm runs as many replicas by ``docker service create``. Every replica has
-a network of its own. All are up on this machine together and take turns, so that they meet the same noise; each has cleaned up
-before the next begins. Times are medians, and a ratio is that of the medians.
+Three nodes of ``veil dev up`` with production keys get Deployments by ``veil apply``; what runs is read from the kernel. A
+Kubernetes with two nodes gets the same file by ``kubectl apply``, and a Docker Swarm runs as many replicas by ``docker service
+create``. Every replica has a network of its own. All are up on this machine together and take turns, so that they meet the same
+noise; each has cleaned up before the next begins. Times are medians, and a ratio is that of the medians.
+
+For the row ``founded_three``, a cluster of ``veil dev up --founded`` with its members' chain takes the plain one's place.
 
 :mod:`bench.busy` says what a busy machine is, and :mod:`bench.at_rest` how memory is counted.
 """
@@ -14,10 +16,12 @@ import os
 import signal
 import statistics
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import groupby
+from pathlib import Path
 from typing import Any
 
 from bench import at_rest, swarm
@@ -25,7 +29,7 @@ from bench.busy import scheduled_by
 from bench.kubernetes import cluster as kubernetes
 from bench.mesh.wires import wires
 from bench.orchestrators import Demand, KubernetesOrchestrator, Orchestrator, SwarmOrchestrator, VeilOrchestrator
-from bench.rounds import Cluster
+from bench.rounds import PRODUCTION_KEYS, Cluster
 from veil.dev.layout import Layout
 
 PEERS = {"kubernetes": kubernetes.unavailable, "swarm": swarm.unavailable}
@@ -44,6 +48,7 @@ class Row:
     demand: Demand
     busy: bool = False
     kills: bool = False
+    founded: bool = False
 
     @property
     def is_long(self) -> bool:
@@ -58,6 +63,7 @@ ROWS = {
     "busy_three": Row("3 replicas, busy machine", THREE, busy=True),
     "busy_thirty": Row("30 replicas, busy machine", THIRTY, busy=True),
     "killed": Row("a killed container", THREE, kills=True),
+    "founded_three": Row("3 replicas, founded", THREE, founded=True),
 }
 """A row NAME gives the fields NAME_s, and for each peer NAME_PEER_s and NAME_vs_PEER."""
 
@@ -104,15 +110,26 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         if IDLE in options.rows:
             fields |= at_rest.measure(options.rest, next((one for one in peers if isinstance(one, KubernetesOrchestrator)), None))
             print(f"{IDLE}: {json.dumps(fields)}", file=sys.stderr)
-        if rows:
-            everyone = [VeilOrchestrator(Layout(stack.enter_context(Cluster("containerd")).directory)), *peers]
-            first = {one.name: round(one.time_start(replace(THREE, kind=options.kind)), 3) for one in everyone}
-            fields |= {"first_s": first, "times_s": {}}
-        for name, row in rows.items():
-            times = fields["times_s"][name] = time_row(row, everyone, options)
-            print(f"{name}: {json.dumps(times)}", file=sys.stderr)
-            fields |= fields_of(name, times)
+        for founded, names in groupby(rows, lambda name: rows[name].founded):
+            with _veil_cluster(options.dirs, founded=founded) as veil:
+                everyone = [veil, *peers]
+                first = {one.name: round(one.time_start(replace(THREE, kind=options.kind)), 3) for one in everyone}
+                fields["founded_first_s" if founded else "first_s"] = first
+                for name in names:
+                    times = fields.setdefault("times_s", {})[name] = time_row(rows[name], everyone, options)
+                    print(f"{name}: {json.dumps(times)}", file=sys.stderr)
+                    fields |= fields_of(name, times)
     return fields
+
+
+@contextmanager
+def _veil_cluster(running: Sequence[Layout], *, founded: bool) -> Iterator[VeilOrchestrator]:
+    """Gives the cluster of that kind among ``running``, or starts one."""
+    if given := [layout for layout in running if layout.is_founded == founded]:
+        yield VeilOrchestrator(given[0])
+    else:
+        with Cluster("containerd", ["--founded"] if founded else PRODUCTION_KEYS) as cluster:
+            yield VeilOrchestrator(Layout(cluster.directory))
 
 
 def _start_peers(stack: ExitStack, names: Sequence[str]) -> list[Orchestrator]:
@@ -159,8 +176,19 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--rest", type=float, default=15.0, metavar="SECONDS", help="how long nodes are left alone for `idle`")
     kinds = ("Deployment", "Workload")
     parser.add_argument("--kind", choices=kinds, default=kinds[0], help="a Workload's replicas use the node's network")
+    parser.add_argument(
+        "--dir",
+        dest="dirs",
+        metavar="DIR",
+        type=lambda text: Layout(Path(text).expanduser().resolve()),
+        action="append",
+        default=[],
+        help="time this running cluster, with the keys that it has, instead of a new one of its kind (plain or founded)",
+    )
     parser.add_argument("--json", action="store_true", help="one line of JSON")
     options = parser.parse_args(arguments)
+    if not all(layout.record.exists() for layout in options.dirs):
+        parser.error("--dir: give the directory of a cluster that `veil dev up` has started")
     if options.runs < 1 or options.load < 1 or options.rest < 0:
         parser.error("--runs and --load: at least 1; --rest: at least 0")
     if options.kind == "Workload" and "kubernetes" in options.beside:

@@ -1,5 +1,7 @@
 """What a node holds at rest with one workload placed, in a committee and outside of one, and what Kubernetes' machines hold.
 
+``python -m bench.at_rest RELEASE`` compares the members of this tree with those of a release, which rest beside them.
+
 A fourth node joins a development cluster after its ceremony. One Deployment puts a replica on every node, then all are left
 alone. RSS is of Veil's own processes and counts a shared page for each of them. PSS shares such pages out and includes
 containerd, for Veil and for Kubernetes. Containers and their shims count for neither.
@@ -8,16 +10,22 @@ A node gains about 11 MB when it first reads a contract's view through web3: to 
 namespace's rights.
 """
 
+import argparse
 import asyncio
+import json
 import statistics
+import tempfile
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 from bench.footprint import Footprint, all_processes_of, footprints_by_name
 from bench.joiner import add_node
 from bench.orchestrators import Demand, KubernetesOrchestrator, VeilOrchestrator
 from bench.rounds import Cluster
+from tests.upgrade.released import RELEASES, check_out
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
 
@@ -56,7 +64,7 @@ def measure(rest_s: float, peer: KubernetesOrchestrator | None) -> dict[str, Any
 def of_veil(members: Sequence[Machine], outsider: Machine) -> dict[str, Any]:
     """Returns the means of the committee's ``members``, and the figures of the node outside of it."""
     return {
-        "idle_cpu": round(statistics.mean(sum(one.cpu_percent for one in _own(node)) for node in members), 2),
+        "idle_cpu": _cpu_percent(members),
         "idle_rss_mb": _rss_mb(members),
         "idle_pss_mib": _pss_mib(members),
         "idle_outside_rss_mb": _rss_mb([outsider]),
@@ -68,6 +76,10 @@ def _own(node: Machine) -> list[Footprint]:
     return [one for name, one in node.items() if name != "containerd"]
 
 
+def _cpu_percent(nodes: Sequence[Machine]) -> float:
+    return round(statistics.mean(sum(one.cpu_percent for one in _own(node)) for node in nodes), 2)
+
+
 def _rss_mb(nodes: Sequence[Machine]) -> int:
     return round(statistics.mean(sum(one.rss_mb for one in _own(node)) for node in nodes))
 
@@ -76,3 +88,39 @@ def _pss_mib(machines: Sequence[Machine]) -> int:
     """RSS stands in where PSS is hidden, so that the figure is never too small."""
     sums_mb = [sum(one.rss_mb if one.pss_mb is None else one.pss_mb for one in machine.values()) for machine in machines]
     return round(statistics.mean(sums_mb) * MIB_PER_MB)
+
+
+def compare(ours: Layout, released: Layout, rest_s: float) -> dict[str, Any]:
+    """Returns the means of both clusters' members, counted in the same seconds."""
+    pids = {}
+    for side, layout in (("ours", ours), ("released", released)):
+        VeilOrchestrator(layout).start(Demand(replicas=len(layout.existing().nodes), cpu_milli=100, apart=True))
+        pids |= {f"{side}/{node['name']}": all_processes_of(node) for node in status_of(layout)["nodes"]}
+    time.sleep(rest_s)
+    found = footprints_by_name(pids, COUNTED_S)
+    our_members, theirs = ([found[name] for name in found if name.startswith(side)] for side in ("ours", "released"))
+    return {
+        "idle_cpu": _cpu_percent(our_members),
+        "idle_released_cpu": _cpu_percent(theirs),
+        "idle_cpu_vs_released": round(_cpu_percent(our_members) / _cpu_percent(theirs), 2),
+        "idle_rss_mb": _rss_mb(our_members),
+        "idle_released_rss_mb": _rss_mb(theirs),
+    }
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m bench.at_rest", description="A member at rest, beside one of a release.")
+    parser.add_argument("release", choices=RELEASES, help="its cluster has weak keys; this tree's has production keys")
+    parser.add_argument("--rest", type=float, default=25.0, metavar="SECONDS", help="how long nodes are left alone first")
+    options = parser.parse_args()
+    if options.rest < 0:
+        parser.error("--rest: at least 0")
+    with ExitStack() as stack:
+        source = check_out(options.release, Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-release-"))))
+        released = stack.enter_context(Cluster("containerd", options=(), source=source))
+        ours = stack.enter_context(Cluster("containerd"))
+        print(json.dumps(compare(Layout(ours.directory), Layout(released.directory), options.rest)))
+
+
+if __name__ == "__main__":
+    main()

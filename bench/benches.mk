@@ -1,6 +1,10 @@
 ## Measurements
-bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (20 minutes; OPTIONS=; root)
-	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
+bench-apply: setup .setup/dockerd .setup/kubernetes $(GETH) $(COMETBFT) ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (25 minutes; OPTIONS=; root)
+	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" \
+		$(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
+
+bench-at-rest: setup ## a member's memory and processor time at rest, beside one of release 0.8.0 (two minutes; root)
+	@$(BIN)/python -m bench.at_rest 0.8.0
 
 bench-tasks: setup .setup/kubernetes ## 500 short Pods in a TaskPool, beside Kubernetes (6 minutes; OPTIONS=; root)
 	@$(BIN)/python -m bench.tasks --beside kubernetes $(OPTIONS)

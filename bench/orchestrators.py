@@ -73,7 +73,7 @@ def workload(name: str, replicas: int, cpu_milli: int, seconds: str) -> Obj:
     return {
         "apiVersion": "veil.dev/v1alpha1",
         "kind": "Workload",
-        "metadata": {"name": name, "namespace": "default"},
+        "metadata": {"name": name},
         "spec": {"replicas": replicas, "template": _pod(cpu_milli, seconds)},
     }
 
@@ -86,7 +86,7 @@ def _deployment(name: str, demand: Demand) -> Obj:
         pod["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     template = {"metadata": {"labels": labels}, "spec": pod}
     spec = {"replicas": demand.replicas, "selector": {"matchLabels": labels}, "template": template}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": "default"}, "spec": spec}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}
 
 
 class Orchestrator(ABC):

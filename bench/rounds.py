@@ -1,6 +1,6 @@
 """What a whole placement round costs on three real nodes: ``python -m bench.rounds [--replicas 1] [--burst 20] [--json]``.
 
-A cluster as ``veil dev up`` makes it: chain, mesh, evaluators, a quorum of key holders, containers. Workloads are applied one
+A cluster of ``veil dev up`` with production keys: chain, mesh, evaluators, key holders, containers. Workloads are applied one
 after the other, each when the one before is gone. ``round_s`` is from the coordinator's opening of the round to its seeing
 the leaf appended; ``apply_s`` from the API call to every replica running. What happens between is read from the nodes' logs,
 which are on one clock. The floors are what the same work would take if all cores did nothing else: the processor time of the
@@ -37,7 +37,8 @@ from veil.runtime.daemon import available
 
 NODES = 3
 NAMESPACE = "default"
-UP_TIMEOUT_S = 240.0
+PRODUCTION_KEYS = ("--parameters", "flooded")
+UP_TIMEOUT_S = 900.0
 PLACED_TIMEOUT_S = 60.0
 BURST_TIMEOUT_S = 600.0
 PROMISED_ROUND_S = 1.5
@@ -165,16 +166,18 @@ def take_steps(trial: Trial, told: Sequence[tuple[float, str, str, float]]) -> l
 
 
 class Cluster:
-    """A development cluster for the time of a ``with`` block."""
+    """A development cluster for the time of a ``with`` block. ``options`` go to ``veil dev up``, which runs in ``source``."""
 
-    def __init__(self, runtime: str) -> None:
+    def __init__(self, runtime: str, options: Sequence[str] = PRODUCTION_KEYS, *, source: Path | None = None) -> None:
         self.runtime = runtime
+        self._options = options
+        self._source = source
         self._temporary = tempfile.TemporaryDirectory(prefix="veil-bench-", ignore_cleanup_errors=True)
         self.directory = Path(self._temporary.name) / "c"
 
     def __enter__(self) -> "Cluster":
         try:
-            self._veil("up", "--nodes", str(NODES), "--runtime", self.runtime)
+            self._veil("up", "--nodes", str(NODES), "--runtime", self.runtime, *self._options)
         except BaseException:
             self.__exit__()
             raise
@@ -191,8 +194,11 @@ class Cluster:
     def _veil(self, *arguments: str) -> None:
         """Raises NodeUnavailable with what was printed."""
         command = [sys.executable, "-m", "veil", "dev", *arguments, "--dir", str(self.directory)]
+        environment = os.environ | {"PYTHONPATH": str(self._source)} if self._source else None
         try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=UP_TIMEOUT_S)
+            done = subprocess.run(
+                command, capture_output=True, text=True, timeout=UP_TIMEOUT_S, cwd=self._source, env=environment
+            )
         except subprocess.TimeoutExpired as error:
             hint = "run it with fewer other things at once"
             raise NodeUnavailable(f"veil dev {arguments[0]} took over {UP_TIMEOUT_S:.0f} s", hint=hint) from error

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from pathlib import Path
+from typing import Literal
 
 import click
 
@@ -42,19 +43,35 @@ def dev() -> None:
     type=click.Choice(["members", "anvil"]),
     help="a founded cluster's chain; anvil needs neither geth nor CometBFT (default: members)",
 )
+@click.option(
+    "--parameters",
+    type=click.Choice(["plain", "flooded"]),
+    help="the keys' parameter set; flooded is the one for production (default: plain, or flooded with --founded)",
+)
 @click.option("--capture", is_flag=True, help="record all messages between nodes, to check what they reveal")
 @click.option("--replace", is_flag=True, help="first remove the cluster that is in the directory")
 @_directory
-def up(nodes: int, runtime: str, founded: bool, chain: str | None, capture: bool, replace: bool, directory: Path) -> None:
+def up(
+    nodes: int,
+    runtime: str,
+    founded: bool,
+    chain: str | None,
+    parameters: Literal["plain", "flooded"] | None,
+    capture: bool,
+    replace: bool,
+    directory: Path,
+) -> None:
     """Start a cluster and wait until it is ready.
 
-    A plain cluster starts in seconds, with weak keys and no limits between its nodes. A founded one takes minutes, and has the
-    organisations clinic, lab and city, with production keys and the defaults of a real cluster.
+    A plain cluster starts in seconds. One dealer makes its keys, weak ones by default, and its nodes have no limits between them.
+    A founded one takes minutes, and has the organisations clinic, lab and city, with production keys that they make together and
+    the defaults of a real cluster.
 
     If ~/.veil/config is missing or belongs to a stopped development cluster, it points to the new cluster afterwards.
     """
     from veil.dev.down import down as take_down
     from veil.dev.founded import up_founded
+    from veil.dev.keys import plan_for
     from veil.dev.needed import check_machine, check_memory
     from veil.dev.settings import DevPlan
     from veil.dev.steps import Steps
@@ -64,7 +81,10 @@ def up(nodes: int, runtime: str, founded: bool, chain: str | None, capture: bool
         raise click.UsageError("--chain members needs --founded.")
     if founded and nodes != len(ORGANISATIONS):
         raise click.UsageError("--founded starts three organisations with one node each: leave out --nodes.")
-    plan = DevPlan(nodes=nodes, runtime=runtime, capture=capture, uses_anvil=chain == "anvil" or not founded)
+    if founded and parameters == "plain":
+        raise click.UsageError("--founded always makes production keys: leave out --parameters.")
+    keys = plan_for(nodes, parameters) if parameters and not founded else None
+    plan = DevPlan(nodes=nodes, runtime=runtime, capture=capture, uses_anvil=chain == "anvil" or not founded, keys=keys)
     layout, steps = Layout(directory.expanduser().resolve()), Steps()
     if replace and layout.record.exists():
         check_machine(runtime, uses_anvil=plan.uses_anvil)

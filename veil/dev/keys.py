@@ -9,6 +9,7 @@ from veil.ceremony.publication import publication
 from veil.ceremony.sealing_keys import SealingKeys
 from veil.chain.client import RegistryChain
 from veil.chain.records import EpochDigests
+from veil.fhe.circuits.spec import Parameters
 from veil.fhe.keys.ceremony import hold_ceremony
 from veil.mesh.blobs import BlobStore
 from veil.types import Digest, Epoch, PeerId
@@ -36,10 +37,10 @@ def sizes_for(nodes: int) -> tuple[int, ...]:
     return tuple(size for place, size in enumerate(SIZES) if place == 0 or SIZES[place - 1] < nodes)
 
 
-def plan_for(nodes: int) -> KeyPlan:
-    """Returns the plan for so many nodes. Its parameters are ``plain``: for development, as the epoch itself says."""
+def plan_for(nodes: int, parameters: Parameters = "plain") -> KeyPlan:
+    """Returns the plan for so many nodes. ``plain`` is for development, as the epoch itself says."""
     members = min(nodes, COMMITTEE_MAX)
-    return KeyPlan(members=members, threshold=members // 2 + 1, parameters="plain", candidates=sizes_for(nodes))
+    return KeyPlan(members=members, threshold=members // 2 + 1, parameters=parameters, candidates=sizes_for(nodes))
 
 
 async def run_dev_ceremony(directories: Mapping[PeerId, Path], plan: KeyPlan | None = None) -> DevEpoch:

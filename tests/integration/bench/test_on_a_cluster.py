@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 def cluster() -> Iterator[Cluster]:
     if reason := available():
         pytest.skip(reason)
-    with Cluster("containerd") as started:
+    with Cluster("containerd", options=()) as started:
         yield started
 
 
@@ -31,7 +31,7 @@ def test_the_command_runs(
     shared = ScaleCluster(Layout(cluster.directory))
     Trial(name=name, cluster=shared, size=0, limit_s=60.0, rest_s=0.0).clear()
     for module in (apply, cost, gitops, rounds):
-        monkeypatch.setattr(module, "Cluster", lambda runtime: nullcontext(cluster))
+        monkeypatch.setattr(module, "Cluster", lambda *arguments: nullcontext(cluster))
     monkeypatch.setattr("bench.scale.__main__.scale_cluster", lambda nodes, **options: nullcontext(shared))
     run(name, ON_A_CLUSTER[name], monkeypatch, directory=cluster.directory)
     assert ON_A_CLUSTER[name].prints in capsys.readouterr().out

@@ -14,7 +14,7 @@ from bench.footprint import Footprint
 from bench.running import Programs
 
 QUOTED = """three_s three_vs_swarm thirty_vs_swarm burst_20x3_s idle_cpu idle_rss_mb
-three_vs_kubernetes thirty_vs_kubernetes burst_20x3_vs_kubernetes"""
+three_vs_kubernetes thirty_vs_kubernetes burst_20x3_vs_kubernetes founded_three_vs_kubernetes"""
 
 
 def node(*parts: str) -> dict[str, Footprint]:
@@ -61,7 +61,9 @@ def test_both_peers_can_be_named(arguments: str, monkeypatch: pytest.MonkeyPatch
     assert parse(arguments.split()).beside == ["swarm", "kubernetes"]
 
 
-@pytest.mark.parametrize("wrong", ["--runs 0", "--load 0", "--rows four", "--beside kubernetes --kind Workload"])
+@pytest.mark.parametrize(
+    "wrong", ["--runs 0", "--load 0", "--rows four", "--dir /dev/null", "--beside kubernetes --kind Workload"]
+)
 def test_wrong_options_are_refused(wrong: str) -> None:
     with pytest.raises(SystemExit, match="2"):
         parse(wrong.split())

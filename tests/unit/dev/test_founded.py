@@ -55,7 +55,12 @@ def test_all_services_end(layout: Layout, started: list[ProcessRecord], verb: st
 
 @pytest.mark.parametrize(
     ("options", "advice"),
-    [("--chain members", "needs --founded"), ("--founded --nodes 4", "leave out --nodes"), ("--founded", "give --chain anvil")],
+    [
+        ("--chain members", "needs --founded"),
+        ("--founded --nodes 4", "leave out --nodes"),
+        ("--founded --parameters plain", "leave out --parameters"),
+        ("--founded", "give --chain anvil"),
+    ],
 )
 def test_a_refusal_leaves_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output, options: str, advice: str
