@@ -92,7 +92,7 @@ def _pss_mib(machines: Sequence[Machine]) -> int:
 
 def compare(ours: Layout, released: Layout, rest_s: float) -> dict[str, Any]:
     """Returns the means of both clusters' members, counted in the same seconds."""
-    pids = {}
+    pids: dict[str, dict[str, int]] = {}
     for side, layout in (("ours", ours), ("released", released)):
         VeilOrchestrator(layout).start(Demand(replicas=len(layout.existing().nodes), cpu_milli=100, apart=True))
         pids |= {f"{side}/{node['name']}": all_processes_of(node) for node in status_of(layout)["nodes"]}

@@ -22,6 +22,20 @@ RETRY_MAX_S = 10.0
 SPREAD = (0.8, 1.2)
 """A pause is multiplied by a factor between these, so that what failed together does not come back together."""
 
+BEAT_S = 0.5
+"""Periodic work wakes at multiples of this on the event loop's clock. To wake a process costs more than most such work does."""
+
+_EARLY_S = 0.001
+"""A timer can fire so much before its time."""
+
+
+def on_beat(period_s: float) -> float:
+    """Returns a pause that ends on a beat, or brings the next one closer to that: ``period_s``, less at most half of it."""
+    if period_s < BEAT_S:
+        return period_s
+    late_s = (asyncio.get_running_loop().time() + period_s + _EARLY_S) % BEAT_S - _EARLY_S
+    return period_s - min(late_s, period_s / 2)
+
 
 def jittered(pause_s: float, spread: tuple[float, float], random: Random) -> float:
     """Returns ``pause_s`` times a random factor within ``spread``."""

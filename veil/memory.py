@@ -27,7 +27,11 @@ RESTING_SHARE = 0.05
 """A process rests if it has used less than this share of a processor for REST_S."""
 
 TRIM_AFTER_S = 0.5
-"""How much processor time lies between two trims at least. One takes some milliseconds."""
+TRIM_IDLE_AFTER_S = 5.0
+"""How much processor time lies between two trims at least: after work, and in a process that has only rested.
+
+A trim takes some milliseconds, and the process then needs as many to get its libraries' pages back.
+"""
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 _MADV_DONTNEED = 4
@@ -90,11 +94,14 @@ class TrimAtRest:
         self._used_s = used_s
         self._act = act
         self._looked_s = self._trimmed_s = used_s()
+        self._has_worked = True
 
     async def look(self) -> None:
         before_s, self._looked_s = self._looked_s, self._used_s()
-        if self._looked_s - before_s < RESTING_SHARE * REST_S and self._looked_s - self._trimmed_s >= TRIM_AFTER_S:
-            self._trimmed_s = self._looked_s
+        if self._looked_s - before_s >= RESTING_SHARE * REST_S:
+            self._has_worked = True
+        elif self._looked_s - self._trimmed_s >= (TRIM_AFTER_S if self._has_worked else TRIM_IDLE_AFTER_S):
+            self._trimmed_s, self._has_worked = self._looked_s, False
             self._act()
 
 

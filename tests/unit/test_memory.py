@@ -118,3 +118,12 @@ async def test_a_process_is_trimmed_once_when_its_work_has_ended() -> None:
         used_s.append(period_s)
         await trimming.look()
     assert trimmed_at == [4]
+
+
+async def test_a_process_that_only_rests_is_trimmed_after_its_start_and_then_seldom() -> None:
+    used_s, trimmed_at = [0.0], []
+    trimming = memory.TrimAtRest(lambda: sum(used_s), lambda: trimmed_at.append(len(used_s) - 1))
+    for _ in range(30):
+        used_s.append(0.25)
+        await trimming.look()
+    assert trimmed_at == [2, 22]

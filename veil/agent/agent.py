@@ -41,7 +41,7 @@ from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import Volumes
 from veil.agent.warnings import InstanceWarnings
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
-from veil.loops import kept_up
+from veil.loops import kept_up, on_beat
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Figures, Random, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
@@ -353,4 +353,4 @@ class Agent:
                 await asyncio.to_thread(self._logs.tend, self._clock.now_s())
             except OSError as error:
                 log.warning("log files cannot be maintained: %s", error.strerror)
-            await asyncio.sleep(TEND_S)
+            await asyncio.sleep(on_beat(TEND_S))

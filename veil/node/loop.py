@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 
 from veil.errors import ChainStands
-from veil.loops import RETRY_FIRST_S, RETRY_MAX_S
+from veil.loops import RETRY_FIRST_S, RETRY_MAX_S, on_beat
 from veil.work_queue import RetryPauses, WorkQueue
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)
@@ -74,7 +74,7 @@ class LevelLoop:
         if self._rest_s:
             ended_s = clock.time()
             self._rested_s = ended_s + max(self._rest_s, min(REST_FACTOR * (ended_s - began_s), REST_MAX_S))
-        return self._period_s
+        return on_beat(self._period_s)
 
     async def run(self) -> None:
         """Runs until it is cancelled."""

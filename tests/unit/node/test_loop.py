@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from veil.errors import MeshUnavailable
-from veil.loops import RETRY_MAX_S
+from veil.loops import BEAT_S, RETRY_MAX_S
 from veil.node.loop import REST_FACTOR, REST_MAX_S, LevelLoop
 
 pytestmark = pytest.mark.looptime
@@ -60,6 +60,23 @@ async def test_without_a_poke_it_runs_every_period() -> None:
 
     await running(work, lambda loop: asyncio.sleep(35), period_s=10)
     assert starts == [0, 10, 20, 30]
+
+
+@pytest.mark.parametrize("period_s", [0.5, 1, 10])
+async def test_after_a_poke_it_returns_to_the_beat_of_all_loops_and_is_never_late(period_s: float) -> None:
+    starts: list[float] = []
+
+    async def work() -> None:
+        starts.append(now())
+
+    async def drive(loop: LevelLoop) -> None:
+        await asyncio.sleep(0.4)
+        loop.poke()
+        await asyncio.sleep(5 * period_s)
+
+    await running(work, drive, period_s=period_s)
+    assert all(period_s / 2 <= round(later - earlier, 6) <= period_s for earlier, later in itertools.pairwise(starts[1:]))
+    assert [round(start, 6) % BEAT_S for start in starts[-3:]] == [0, 0, 0]
 
 
 async def test_a_failure_is_tried_again_with_growing_bounded_pauses_and_a_success_resets_them() -> None:

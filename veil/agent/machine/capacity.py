@@ -16,6 +16,8 @@ SYSTEM_RESERVE = Figures(cpu_milli=100, memory_bytes=256 << 20, disk_bytes=1 << 
 INSTANCE_BYTES = 3 << 20
 """The runtime takes this much memory for each Instance, besides what is promised to it: containerd's shim has 2.5 MB."""
 
+SIZE_KEPT_S = 5.0
+
 _CGROUP_MEMORY = (Path("/sys/fs/cgroup/memory.max"), Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"))
 
 
@@ -103,6 +105,20 @@ def measure_machine(path: Path, *, gpu_count: int = 0) -> Figures:
         disk_bytes=psutil.disk_usage(str(path)).total,
         gpu_count=gpu_count,
     )
+
+
+class MachineSize:
+    """Measures the machine at most once in SIZE_KEPT_S. Each offer and each reservation asks for its size several times."""
+
+    def __init__(self, path: Path, clock: Clock) -> None:
+        self._path = path
+        self._clock = clock
+        self._size, self._until_s = NOTHING, float("-inf")
+
+    def size(self) -> Figures:
+        if (now_s := self._clock.monotonic_s()) >= self._until_s:
+            self._size, self._until_s = measure_machine(self._path), now_s + SIZE_KEPT_S
+        return self._size
 
 
 def disk_in_use_bytes(path: Path) -> int:

@@ -3,6 +3,7 @@
 import asyncio
 
 from veil import metrics
+from veil.loops import on_beat
 
 PERIOD_S = 1.0
 
@@ -11,6 +12,7 @@ async def measure_lag() -> None:
     """Measures the lag every PERIOD_S, for ever."""
     loop = asyncio.get_running_loop()
     while True:
-        due_s = loop.time() + PERIOD_S
-        await asyncio.sleep(PERIOD_S)
+        pause_s = on_beat(PERIOD_S)
+        due_s = loop.time() + pause_s
+        await asyncio.sleep(pause_s)
         metrics.LOOP_LAG.observe(max(0.0, loop.time() - due_s))

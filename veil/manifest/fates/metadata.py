@@ -70,7 +70,11 @@ NAMES = (
     NameFate("Pod", ("controller.kubernetes.io/pod-deletion-cost",), Fate(_IGNORED, "Veil chooses which replicas go", ("0",))),
 )
 
-_PATTERNS = [(one, re.compile("|".join(map(re.escape, one.names)).replace(r"\*", ".*"))) for one in NAMES]
+
+def _is_among(name: str, names: tuple[str, ...]) -> bool:
+    """A ``*`` in ``names`` stands for any text. Most names need no pattern, which each command would have to compile."""
+    patterns = (re.escape(one).replace(r"\*", ".*") for one in names if "*" in one and name.startswith(one.partition("*")[0]))
+    return name in names or any(re.fullmatch(pattern, name) for pattern in patterns)
 
 
 def fates_in(metadata: Obj, kind: str) -> Iterator[tuple[FieldPath, Fate]]:
@@ -78,6 +82,6 @@ def fates_in(metadata: Obj, kind: str) -> Iterator[tuple[FieldPath, Fate]]:
     for part in ("labels", "annotations"):
         said = metadata.get(part)
         for name, value in said.items() if isinstance(said, dict) else ():
-            for one, pattern in _PATTERNS:
-                if one.of == kind and pattern.fullmatch(name) and not one.fate.is_usual(value, metadata):
+            for one in NAMES:
+                if one.of == kind and _is_among(name, one.names) and not one.fate.is_usual(value, metadata):
                     yield (part, name), one.fate

@@ -33,6 +33,8 @@ class NodeEvents:
     def sync(self) -> None:
         nodes = {node["metadata"]["name"]: node for node in self._store.list("Node")}
         for name in nodes.keys() & self._seen.keys():
+            if nodes[name]["status"] == self._seen[name]:
+                continue
             node = {**nodes[name], "metadata": {**nodes[name]["metadata"], "namespace": NAMESPACE}}
             for reason, message, usual in told(self._seen[name], node["status"]):
                 self._events.note(node, reason, message, name, usual=usual)

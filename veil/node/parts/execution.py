@@ -17,7 +17,6 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.hosting import Hosting
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.machine_hosting import MachineHosting
-from veil.node.parts.pod_hosting import PodHosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
 from veil.placement.rules.policies import OWNER, Traits
@@ -90,6 +89,8 @@ def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
 
 def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circles: Circles) -> Hosting:
     if isinstance(base.runtime, KubernetesNamespace):
+        from veil.node.parts.pod_hosting import PodHosting  # its 50 modules would weigh on every machine's node
+
         return PodHosting(base, base.runtime, state, images, circles)
     return MachineHosting(base, base.runtime, state, images, circles)
 

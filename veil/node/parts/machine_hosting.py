@@ -10,7 +10,7 @@ from msgspec import structs
 
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.machine import gpus, own_use, pressure
-from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MeasuredCapacity, disk_in_use_bytes, measure_machine
+from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MachineSize, MeasuredCapacity, disk_in_use_bytes
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.pressure import Pressure
 from veil.agent.machine.use import Measuring
@@ -130,11 +130,12 @@ class MachineHosting:
             on_gone=lambda key: self.slots.gone(key),
         )
         self.slots: Slots = Slots(_slot_node(base, state, circles, lambda: self.capacity.off_duty), self.agent)
+        machine = MachineSize(directory, base.clock)
         self.capacity: MeasuredCapacity = MeasuredCapacity(
             base.clock,
             directory,
             limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
-            measure=lambda path: measure_machine(path, gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
+            measure=lambda _: replace(machine.size(), gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
             closed=lambda: bool(self._pressures.active),
             disk_taken=self._disk_taken_bytes,
         )

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from tests.doubles.clocks import HandClock
 from veil.agent.machine import capacity as module
-from veil.agent.machine.capacity import CapacityLimits, MeasuredCapacity, measure_machine
+from veil.agent.machine.capacity import SIZE_KEPT_S, CapacityLimits, MachineSize, MeasuredCapacity, measure_machine
 from veil.agent.machine.promises import EXPIRED_MAX
 from veil.types import Figures
 
@@ -260,3 +260,14 @@ def test_off_duty_is_closed() -> None:
     capacity.off_duty = True
     assert (capacity.closed, capacity.free(), capacity.reserve("a", figures(), 10)) == (True, figures(), False)
     assert capacity.total().cpu_milli == 4000
+
+
+def test_a_machine_that_has_shrunk_is_noticed_within_seconds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    limit, clock = tmp_path / "memory.max", HandClock()
+    monkeypatch.setattr(module, "_CGROUP_MEMORY", (limit,))
+    machine = MachineSize(tmp_path, clock)
+    before = machine.size()
+    limit.write_text("1000\n")
+    assert machine.size() == before
+    clock.time_s += SIZE_KEPT_S
+    assert machine.size().memory_bytes == 1000

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.errors import ContainerFailed
+from veil.loops import on_beat
 from veil.runtime.containerd.isolation import proc_files
 from veil.runtime.containerd.isolation.answerer import CONTAINERS
 from veil.runtime.containerd.isolation.answers import Answers, is_kernel_too_old, why_unanswered
@@ -73,7 +74,7 @@ class Views:
         """Renews the files again and again; never ends by itself."""
         while True:
             await asyncio.to_thread(self.renew)
-            await asyncio.sleep(PERIOD_S)
+            await asyncio.sleep(on_beat(PERIOD_S))
 
     def close(self) -> None:
         """Leaves processes and files to the containers, or removes them if there is none."""
