@@ -11,7 +11,7 @@ from tests.virtual_node.looks import processes_with
 from veil.client.kinds import WORKLOADS
 from veil.node.instances.once import UNDOUBTED_MAX_S
 from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RETRY_S
-from veil.virtual_node.pods.status import holds
+from veil.virtual_node.pods.status import condition, holds
 
 OUTAGE_S = float(os.environ.get("OUTAGE_S", "600"))
 POLICIES = {"server": "Always", "task": "Never"}
@@ -68,6 +68,20 @@ def test_pods_outlive_a_restart_of_the_home_node(clusters: ClusterPair, running:
     clusters.machines.stop_node("home")
     clusters.machines.start("home")
     running.stay(LOST_AFTER_S + RETRY_S)
+    running.assert_unharmed()
+
+
+@pytest.mark.parametrize(("outage", "repair"), [("stop_node", "start"), ("cut_cable", "mend_cable")])
+def test_pods_are_not_ready_while_the_home_node_is_away(
+    clusters: ClusterPair, running: Running, outage: str, repair: str
+) -> None:
+    getattr(clusters.machines, outage)("home")
+    try:
+        for name in POLICIES:
+            pod = clusters.wait_pod(running.namespace, name, lambda pod: not holds(pod, "Ready"))
+            assert (pod["status"]["phase"], condition(pod, "Ready")["reason"]) == ("Running", "Unreachable")
+    finally:
+        getattr(clusters.machines, repair)("home")
     running.assert_unharmed()
 
 

@@ -14,8 +14,10 @@ from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, with_main
 from veil.client.kinds import CORE_NODES
 from veil.errors import NodeUnavailable
-from veil.virtual_node.kinds import remote_name
+from veil.types import Obj
+from veil.virtual_node.kinds import COMPONENT, remote_name
 from veil.virtual_node.kubelet.node import KUBELET_PORT
+from veil.virtual_node.pods.status import condition
 
 
 def chain_events(clusters: ClusterPair) -> bytes:
@@ -75,3 +77,20 @@ def test_a_pod_waits_for_the_named_organisation_although_others_have_room(pair: 
     pair.apply(namespace, *pods)
     until("both say why", lambda: all(re.search("NoHost.*NoCandidates", events_of(pair, namespace, pod)) for pod in pods))
     assert not any(pair.host_of(pair.wait_pod(namespace, name, "Pending")) for name in ("server", "task"))
+
+
+def test_the_node_has_a_clouds_marks_and_says_why_its_certificate_is_unsigned(clusters: ClusterPair) -> None:
+    def node() -> Obj:
+        return clusters.find(CORE_NODES, NODE) or {}
+
+    def await_reason(reason: str) -> None:
+        until(f"the certificate is {reason}", lambda: condition(node(), "CertificateUnsigned").get("reason") == reason)
+
+    await_reason("Signed")
+    marks = {"providerID": "veil://veil", "nodeLabels": {"example.org/unmanaged": "true"}}
+    clusters.install(marks | {"certificate": {"signer": "example.org/nobody"}})
+    await_reason("NotApproved")
+    assert node()["spec"]["providerID"] == "veil://veil"
+    assert node()["metadata"]["labels"].items() >= {("example.org/unmanaged", "true"), ("kubernetes.azure.com/managed", "false")}
+    clusters.kubectl("certificate", "approve", COMPONENT)
+    await_reason("NotSigned")

@@ -38,9 +38,10 @@ async def _serve(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteN
     service = await client.get(CORE_SERVICES, COMPONENT, settings.namespace)
     settings = replace(settings, link_host=service["spec"]["clusterIP"])
     cluster, context = OwnKubernetes(client, settings.node_name, SystemClock()), await server_context(client)
-    node = NodeRegistration(settings, cluster, veil)
+    certificate = ServingCertificate(settings, cluster, context)
+    node = NodeRegistration(settings, cluster, veil, certificate)
     await node.renew()
-    pods, certificate = RemotePods(settings, cluster, veil), ServingCertificate(settings, cluster, context)
+    pods = RemotePods(settings, cluster, veil)
     parts = (node, certificate, cluster.pods, veil.pods, pods, pods.stand_ins, Provisioner(settings, cluster, veil))
     with closing(await KubeletServer(settings.node_name, cluster, veil).listen(settings.address, KUBELET_PORT, context)):
         log.info("the Node %s runs its Pods in the namespace %s of %s", settings.node_name, veil.name, veil.config.server)

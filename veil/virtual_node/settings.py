@@ -65,6 +65,8 @@ class VirtualNodeSettings(_Values, frozen=True):
     image_pull_policy: str = "IfNotPresent"
     image_pull_secrets: tuple[str, ...] = ()
     node_name: str = "veil"
+    node_labels: dict[str, str] = {}
+    provider_id: str = msgspec.field(default="", name="providerID")
     taint: bool = True
     budget: Obj = {}
     namespaces: dict[str, OpenedNamespace] = {}

@@ -9,6 +9,10 @@ veil:
   kubeconfigSecret: veil-kubeconfig
 
 nodeName: veil
+# A cloud's controller deletes a silent Node that is none of its machines, and the Node's Pods with it. Labels or a providerID, such
+# as veil://veil, can tell it to leave the Node alone. The Node has Azure's label already. A Node keeps what it once got.
+nodeLabels: {}
+providerID: ""
 # Without the taint, any Pod of an opened namespace may leave the cluster, also without `runtimeClassName: veil`.
 taint: true
 
@@ -44,6 +48,7 @@ pool:
 certificate:
   # Lets the virtual node approve its request at each start. With this right it could get any node's serving certificate.
   approve: false
+  # EKS signs only for its own machines with this one. Use beta.eks.amazonaws.com/app-serving there.
   signer: kubernetes.io/kubelet-serving
 
 # Of the virtual node's own pod. All traffic between the cluster and its remote Pods passes there.

@@ -14,7 +14,8 @@ from veil.client.kubeconfig import KubeConfig
 from veil.types import Obj
 from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import remote_name
-from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RemotePods
+from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RETRY_S, UNREADY_AFTER_S, RemotePods
+from veil.virtual_node.pods.status import condition
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import OpenedNamespace, VirtualNodeSettings
 
@@ -55,6 +56,11 @@ class Sides:
         return dict(self.kubernetes.objects["web"]["status"])
 
     @property
+    def readiness(self) -> tuple[str, str, bool]:
+        ready = condition(self.kubernetes.objects["web"], "Ready")
+        return ready["status"], ready.get("reason", ""), self.status["containerStatuses"][0]["ready"]
+
+    @property
     def remote_grace_s(self) -> object:
         return self.veil.objects[REMOTE]["metadata"].get("deletionGracePeriodSeconds")
 
@@ -86,6 +92,24 @@ async def test_a_start_during_an_outage_ends_nothing(side: str) -> None:
         await asyncio.sleep(600)
         getattr(sides, side).is_away = False
     assert (sides.status["phase"], sides.remote_grace_s, len(sides.veil.created)) == ("Running", None, 1)
+
+
+@pytest.mark.parametrize("starts_in_outage", [False, True])
+async def test_a_pod_is_not_ready_while_it_cannot_be_reached(starts_in_outage: bool) -> None:
+    sides = Sides()
+    await sides.start()
+    sides.veil.is_away = starts_in_outage
+    async with sides.virtual_node():
+        sides.veil.is_away = True
+        await asyncio.sleep(UNREADY_AFTER_S - SETTLE_S - 1)
+        assert sides.readiness == ("True", "", True)
+        await asyncio.sleep(SETTLE_S + RETRY_S)
+        assert (sides.status["phase"], sides.readiness) == ("Running", ("False", "Unreachable", False))
+        written = sides.kubernetes.objects["web"]
+        await asyncio.sleep(3600)
+        assert sides.kubernetes.objects["web"] == written
+        sides.veil.is_away = False
+    assert (sides.status["phase"], sides.readiness) == ("Running", ("True", "", True))
 
 
 async def test_a_pod_whose_remote_pod_is_gone_fails_and_gets_no_other() -> None:

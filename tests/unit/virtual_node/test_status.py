@@ -34,7 +34,7 @@ def test_a_container_that_ends_without_a_run_has_not_started() -> None:
     assert not started_containers(after(bound_pod(), {"phase": "Failed", "reason": "NodeLost"}))
 
 
-def test_only_the_first_readiness_waits_for_the_network() -> None:
+def test_readiness_waits_for_the_network_and_outlasts_a_gap() -> None:
     assert not holds(after(bound_pod(), RUNNING, is_reachable=False), "Ready")
     assert holds(after(after(bound_pod(), RUNNING), RUNNING, is_reachable=False), "Ready")
 

@@ -31,8 +31,13 @@ RENEW_AFTER = 2 / 3
 
 RETRY_S = 60.0
 
+SIGNING_S = 30.0
+"""A signer that has not signed an approved request within this time is taken to ignore it."""
+
 NO_END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 """The end of the self-signed certificate, which stays if the cluster signs none (RFC 5280, 4.1.2.5)."""
+
+_WAITING = "Requested", "the virtual node has asked the cluster for a certificate"
 
 
 class ServingCertificate:
@@ -47,6 +52,9 @@ class ServingCertificate:
         self._subject = x509.Name.from_rfc4514_string(f"CN=system:node:{settings.node_name},O=system:nodes")
         self._names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(settings.address))])
         self._use(self._self_signed())
+        self.problem: tuple[str, str] | None = _WAITING
+        """The reason and the message why the port has no valid certificate of the cluster."""
+        self._valid_until_s = 0.0
 
     async def run(self) -> None:
         """Renews until it is cancelled."""
@@ -54,12 +62,17 @@ class ServingCertificate:
             try:
                 chain = await self._signed()
             except VeilError as error:
-                log.warning("the cluster has signed no certificate: %s", error.message)
+                self._note(error.reason, f"the cluster has signed no certificate: {error.message}")
                 await asyncio.sleep(RETRY_S)
                 continue
             self._use(chain)
-            left_s = x509.load_pem_x509_certificate(chain).not_valid_after_utc.timestamp() - self._clock.now_s()
-            await asyncio.sleep(max(RETRY_S, left_s * RENEW_AFTER))
+            self.problem, self._valid_until_s = None, x509.load_pem_x509_certificate(chain).not_valid_after_utc.timestamp()
+            await asyncio.sleep(max(RETRY_S, (self._valid_until_s - self._clock.now_s()) * RENEW_AFTER))
+
+    def _note(self, reason: str, message: str) -> None:
+        if self._valid_until_s <= self._clock.now_s() and self.problem != (reason, message):
+            self.problem = reason, message
+            log.warning("if the API server verifies kubelets, logs and exec fail: %s", message)
 
     async def _signed(self) -> bytes:
         """Waits for the signature. Raises NotFound when Kubernetes has discarded the request."""
@@ -69,10 +82,20 @@ class ServingCertificate:
         if self._values.approve:
             approval = {"conditions": [{"type": "Approved", "status": "True", "reason": "ApprovedByChart"}]}
             await self._client.update(SIGNING_REQUESTS, request | {"status": approval}, subresource="approval")
-        else:
-            log.info("if the API server verifies kubelets, logs and exec wait for: kubectl certificate approve %s", COMPONENT)
-        backoff = Backoff()
+        elif self.problem is None:
+            log.info("the next certificate waits for: kubectl certificate approve %s", COMPONENT)
+        backoff, unapproved_s = Backoff(), self._clock.monotonic_s()
         while not (chain := request.get("status", {}).get("certificate")):
+            verdicts = {condition["type"]: condition for condition in request.get("status", {}).get("conditions", ())}
+            if refusal := verdicts.get("Denied") or verdicts.get("Failed"):
+                self._note(
+                    refusal["type"], f"the cluster has refused the request: {refusal.get('message', 'it gives no reason')}"
+                )
+            elif "Approved" not in verdicts and not self._values.approve:
+                unapproved_s = self._clock.monotonic_s()
+                self._note("NotApproved", f"run: kubectl certificate approve {COMPONENT}")
+            elif self._clock.monotonic_s() - unapproved_s >= SIGNING_S:
+                self._note("NotSigned", f"{self._values.signer} ignores the request: set the chart's value certificate.signer")
             await asyncio.sleep(backoff.failed())
             request = await self._client.get(SIGNING_REQUESTS, COMPONENT)
         return base64.b64decode(chain)

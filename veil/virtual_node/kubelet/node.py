@@ -11,6 +11,7 @@ from veil.errors import ConfigInvalid, VeilError
 from veil.types import Obj, rfc3339
 from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT, LEASES, NODE_LABEL
+from veil.virtual_node.kubelet.certificate import ServingCertificate
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 
@@ -21,12 +22,21 @@ RENEW_S = 10.0
 LEASE_S = 40
 
 _TAINT = {"key": NODE_LABEL, "value": "true", "effect": "NoSchedule"}
+_NO_MACHINE = {
+    "type": "virtual-kubelet",
+    "node.kubernetes.io/exclude-from-external-load-balancers": "true",
+    "kubernetes.azure.com/managed": "false",
+}
+"""These labels tell a cloud's controllers that the Node is none of their machines. They delete such a Node while it is silent."""
 
 
 class NodeRegistration:
     """Keeps the Node there and ready, also while Veil is away: Kubernetes would evict Pods that still run."""
 
-    def __init__(self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace) -> None:
+    def __init__(
+        self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace, certificate: ServingCertificate
+    ) -> None:
+        self._certificate = certificate
         self._settings = settings
         self._client = cluster.client
         self._clock = cluster.clock
@@ -63,20 +73,28 @@ class NodeRegistration:
 
     async def _registered(self) -> Obj:
         """The Node has no label kubernetes.io/os, which keeps most DaemonSets away."""
-        name, wanted = self._settings.node_name, [_TAINT] if self._settings.taint else []
+        name = self._settings.node_name
         if (node := await self._client.find(CORE_NODES, name)) is None:
-            labels = {NODE_LABEL: "true", "kubernetes.io/hostname": name, "type": "virtual-kubelet"}
-            labels |= {"node.kubernetes.io/exclude-from-external-load-balancers": "true"}
-            return await self._client.create(
-                CORE_NODES, {"metadata": {"name": name, "labels": labels}, "spec": {"taints": wanted}}
-            )
+            return await self._client.create(CORE_NODES, self._with_settings({"metadata": {"name": name}, "spec": {}}))
         if not is_virtual(node):
             raise ConfigInvalid(f"the cluster has another Node {name}", hint="choose another `nodeName` in the chart's values")
-        taints = node["spec"].get("taints", [])
-        if (_TAINT in taints) == self._settings.taint:
-            return node
-        node["spec"]["taints"] = [one for one in taints if one["key"] != NODE_LABEL] + wanted
-        return await self._client.update(CORE_NODES, node)
+        wanted = self._with_settings(node)
+        return node if wanted == node else await self._client.update(CORE_NODES, wanted)
+
+    def _with_settings(self, node: Obj) -> Obj:
+        """Keeps what an administrator has set. Raises ConfigInvalid for another providerID, which Kubernetes never changes."""
+        settings, spec = self._settings, dict(node["spec"])
+        labels = _NO_MACHINE | {"kubernetes.io/hostname": settings.node_name} | node["metadata"].get("labels", {})
+        labels |= settings.node_labels | {NODE_LABEL: labels.get(NODE_LABEL, "true")}
+        if (_TAINT in spec.get("taints", ())) != settings.taint:
+            others = [taint for taint in spec.get("taints", ()) if taint["key"] != NODE_LABEL]
+            spec["taints"] = [*others, _TAINT] if settings.taint else others
+        if settings.provider_id and spec.setdefault("providerID", settings.provider_id) != settings.provider_id:
+            raise ConfigInvalid(
+                f"the Node has the providerID {spec['providerID']}, which cannot change",
+                hint=f"keep that value, or run `kubectl delete node {settings.node_name}`",
+            )
+        return node | {"metadata": node["metadata"] | {"labels": labels}, "spec": spec}
 
     async def _description(self) -> Obj:
         version = (await self._client.send(Call(method="GET", path="/version")))["gitVersion"]
@@ -98,6 +116,8 @@ class NodeRegistration:
             "Ready": ("True", "VirtualNodeReady", "the virtual node is running"),
             "VeilUnreachable": ("True", problem.reason, problem.message) if problem else ("False", "Connected", "Veil answers"),
         }
+        unsigned = self._certificate.problem
+        said["CertificateUnsigned"] = ("True", *unsigned) if unsigned else ("False", "Signed", "the cluster has signed it")
         for kind in ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"):
             said[kind] = ("False", "NoMachine", "this Node is no machine")
         conditions = {one["type"]: one for one in present}

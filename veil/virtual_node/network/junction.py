@@ -15,7 +15,7 @@ from veil.loops import Backoff
 from veil.uplink.frames import PROTOCOL
 from veil.uplink.sockets import until_one_ends
 from veil.virtual_node.kinds import remote_name
-from veil.virtual_node.network.link import FROM_HOST, RULES, StandInRules, piece
+from veil.virtual_node.network.link import FROM_HOST, RULES, StandInRules, end_when_silent, piece
 
 PIECE_BYTES = 1 << 18
 ATTACH_AGAIN_S = (0.25, 5.0)
@@ -90,6 +90,7 @@ class Junction:
             self._news.clear()
             try:
                 async with open_socket(self._veil, path, protocol=PROTOCOL) as self._uplink:
+                    end_when_silent(self._uplink.get_extra_info("socket"))
                     while (message := await self._uplink.receive()).type is aiohttp.WSMsgType.BINARY:
                         link.write(piece(FROM_HOST, message.data))
                         self._set_linked(True)

@@ -61,9 +61,10 @@ async def read_piece(reader: asyncio.StreamReader) -> tuple[bytes, bytes]:
     return head[:1], await reader.readexactly(int.from_bytes(head[1:]))
 
 
-def end_when_silent(writer: asyncio.StreamWriter) -> None:
-    """A pod's network may vanish without closing its connections."""
-    connection = writer.get_extra_info("socket")
+def end_when_silent(connection: socket.socket | None) -> None:
+    """A pod's network or a machine may vanish without closing its connections."""
+    if connection is None or connection.family == socket.AF_UNIX:
+        return
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in ((socket.TCP_KEEPIDLE, 5), (socket.TCP_KEEPINTVL, 5), (socket.TCP_USER_TIMEOUT, SILENT_S * 1000)):
         connection.setsockopt(socket.IPPROTO_TCP, option, value)

@@ -63,7 +63,7 @@ class StandIn:
             made = await connected(new_socket(TCP), given["LINK_HOST"], int(given["LINK_PORT"]))
         reader, writer = await asyncio.open_connection(sock=made, ssl=self._context, server_hostname=SERVER_NAME)  # noqa: TID251 - the virtual node
         try:
-            end_when_silent(writer)
+            end_when_silent(writer.get_extra_info("socket"))
             greeting = {
                 "pod": given["POD_UID"],
                 "secret": given["LINK_SECRET"],

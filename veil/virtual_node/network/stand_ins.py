@@ -336,7 +336,7 @@ class StandIns:
             if not hmac.compare_digest(greeting.secret.encode(), link_secret(self._settings.key, greeting.pod).encode()):
                 raise ValueError("its secret is wrong")
             if (served := self._served.get(greeting.pod)) is not None and served.is_known:
-                end_when_silent(link)
+                end_when_silent(link.get_extra_info("socket"))
                 if served.greeting != greeting:
                     served.greeting = greeting
                     self._changed(greeting.pod)

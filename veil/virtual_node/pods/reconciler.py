@@ -39,6 +39,9 @@ RETRY_S = 10.0
 LOST_AFTER_S = 30.0
 """How long a remote Pod may be missing: a home node that starts may answer before it has read the chain."""
 
+UNREADY_AFTER_S = 30.0
+"""How long a running Pod stays ready without a connection. A restart of either node takes less."""
+
 ORPHAN_GRACE_S = 2
 """The grace period of a Pod that was deleted by force, as with a kubelet."""
 
@@ -58,6 +61,7 @@ class RemotePods:
         self._last_seen: dict[str, Obj] = {}
         """The remote Pods, also after their deletion: its event says how the containers ended."""
         self._missing_since_s: dict[str, float] = {}
+        self._unreached_since_s: dict[str, float] = {}
         cluster.pods.subscribe(lambda pod: self._queue.add(pod["metadata"]["uid"]), self._look_at_all)
         veil.pods.subscribe(self._remote_changed, self._look_at_all)
 
@@ -85,7 +89,7 @@ class RemotePods:
         if (pod := self._cluster.pods.objects.get(uid)) is None:
             await self._forget(uid)
             return None
-        draft = StatusDraft(pod, self._settings.address, rfc3339(self._cluster.clock.now_s()))
+        draft, ready_s = self._draft_of(pod), self._time_until_unready_s(pod)
         try:
             remote = self._veil.pods.objects.get(remote_name(uid)) or await self._find(uid)
             if "deletionTimestamp" in pod["metadata"] or holds(pod, STOPPING):
@@ -97,9 +101,35 @@ class RemotePods:
             pause_s = await self._keep_running(pod, remote, draft)
         except VeilError as error:
             await self._cluster.report(pod, "FailedSync", _words(error))
+            if ready_s == 0:
+                await self._cut_off_without_veil(pod)
             raise
+        if ready_s == 0:
+            draft.cut_off()
         await self._write(pod, draft)
-        return pause_s
+        return min(ready_s, pause_s or ready_s) if ready_s else pause_s
+
+    def _draft_of(self, pod: Obj) -> StatusDraft:
+        return StatusDraft(pod, self._settings.address, rfc3339(self._cluster.clock.now_s()))
+
+    def _is_reachable(self, uid: str, *, has_address: bool) -> bool:
+        """A Pod without an address has no link, and is reached through the home node's API alone."""
+        return self.stand_ins.is_linked(uid) if has_address else self._veil.pods.is_current
+
+    def _time_until_unready_s(self, pod: Obj) -> float | None:
+        """Returns None unless the Pod runs and cannot be reached."""
+        uid, now_s = pod["metadata"]["uid"], self._cluster.clock.monotonic_s()
+        if pod["status"]["phase"] != "Running" or self._is_reachable(uid, has_address="podIP" in pod["status"]):
+            self._unreached_since_s.pop(uid, None)
+            return None
+        return max(0.0, self._unreached_since_s.setdefault(uid, now_s) + UNREADY_AFTER_S - now_s)
+
+    async def _cut_off_without_veil(self, pod: Obj) -> None:
+        """A Service may select the stand-in too, which follows the Pod's readiness."""
+        draft = self._draft_of(pod)
+        draft.cut_off()
+        await self._keep_connected(pod, draft, has_address="podIP" in pod["status"])
+        await self._write(pod, draft)
 
     async def _find(self, uid: str) -> Obj | None:
         """The mirror is a moment behind a creation."""
@@ -111,6 +141,7 @@ class RemotePods:
             await self._delete_remote(orphan, ORPHAN_GRACE_S)
         self._last_seen.pop(uid, None)
         self._missing_since_s.pop(uid, None)
+        self._unreached_since_s.pop(uid, None)
 
     async def _keep_running(self, pod: Obj, remote: Obj | None, draft: StatusDraft) -> float | None:
         """Returns when to look again."""
@@ -154,7 +185,7 @@ class RemotePods:
         address = remote["spec"].get("uplink", {}).get("address", "")
         if not has_ended(remote):
             await self._keep_connected(pod, draft, has_address=bool(address))
-        draft.follow(remote, address=address, is_reachable=not address or self.stand_ins.is_linked(pod["metadata"]["uid"]))
+        draft.follow(remote, address=address, is_reachable=self._is_reachable(pod["metadata"]["uid"], has_address=bool(address)))
         await self._add_ephemeral(pod, remote, draft)
         await self._explain(pod, remote)
 

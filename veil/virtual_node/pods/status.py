@@ -57,6 +57,7 @@ class StatusDraft:
         self._pod = pod | {"status": self._status}
         self._now = now
         self._is_reachable = True
+        self._is_cut_off = False
         self._usual_wait = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
         for kind, name in _LISTS.items():
             if kind in pod["spec"]:
@@ -69,7 +70,7 @@ class StatusDraft:
             one["state"] = {"waiting": {"reason": "CreateContainerConfigError", "message": message}}
 
     def follow(self, remote: Obj, *, address: str = "", is_reachable: bool = True) -> None:
-        """Takes over what the remote Pod reports. A Pod that is ready stays so while its uplink is made again."""
+        """Takes over what the remote Pod reports. A Pod that is ready stays so until :meth:`cut_off`."""
         theirs = remote["status"]
         self._is_reachable = is_reachable or holds(self._pod, "ContainersReady")
         if not holds(self._pod, SUBMITTED):
@@ -112,6 +113,13 @@ class StatusDraft:
         end = {"exitCode": 128, "reason": "StartError", "message": message, "finishedAt": self._now}
         self._status.setdefault(_EPHEMERAL, []).append(self._unstarted(container) | {"state": {"terminated": end}})
 
+    def cut_off(self) -> None:
+        """The Pod has been unreachable for long. It is not ready, and keeps its phase, because it may well run."""
+        self._is_cut_off = True
+        for container in self._containers():
+            if "running" in container["state"]:
+                container["ready"] = False
+
     def stop(self, reason: str, message: str) -> None:
         """Notes why the Pod has to fail. Its phase stays, so that no controller starts a successor beside it."""
         self._set(STOPPING, is_true=True, reason=reason, message=message)
@@ -146,6 +154,8 @@ class StatusDraft:
         for kind in ("Ready", "ContainersReady"):
             if has_ended(self._pod):
                 self._set(kind, is_true=False, reason="PodFailed" if self._status["phase"] == "Failed" else "PodCompleted")
+            elif self._is_cut_off:
+                self._set(kind, is_true=False, reason="Unreachable", message="the virtual node has no connection with the Pod")
             elif kind == "Ready" and not unready:
                 self._set_unless(kind, gates, "ReadinessGatesNotReady", "readiness gates that are not true")
             else:
