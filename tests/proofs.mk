@@ -61,6 +61,9 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 test-inside: setup .setup/kubernetes ## what a program sees of its Pod, on Veil and on a real Kubernetes; it writes the page of differences (five minutes; SEED= other texts; root)
 	@$(BIN)/python -m bench.inside --seed "$${SEED:-1}"
 
+test-rules: setup .setup/kubernetes ## generated patches, applies, selectors, quantities, durations and JSONPath give what kubectl and a real API server give (three minutes; SEED= replays; root)
+	@$(FRESH) PATH="$(CURDIR)/.setup/kubernetes/bin:$$PATH" ROUNDS=$${ROUNDS:-10} $(PYTEST) tests/integration/kube_rules tests/kube_rules
+
 PAIR := .setup/kubernetes .setup/clients image
 test-virtual-node: setup $(PAIR) .setup/enforcer .setup/programs/jupyterhub .setup/programs/dask-operator ## Veil as a node of a real Kubernetes: Pods, network, trust, faults, JupyterHub, Dask's operator (root)
 	@$(PYTEST) tests/virtual_node --ignore tests/virtual_node/test_conformance.py

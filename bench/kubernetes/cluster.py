@@ -98,6 +98,20 @@ def kubernetes(network: Wires | RoutedWires, nodes: int = NODES) -> Iterator[Kub
         yield cluster
 
 
+@contextmanager
+def api_server(network: Wires) -> Iterator[Kubernetes]:
+    """Yields a cluster of etcd and the API server alone, in which no controller changes an object."""
+    with (
+        tempfile.TemporaryDirectory(prefix="veil-kubernetes-") as directory,
+        KubernetesMachine(Path(directory), "control", network.add()) as control,
+    ):
+        cluster = Kubernetes(Path(directory), control, [])
+        _issue_credentials(cluster)
+        daemons.start_api_server(control)
+        cluster.wait("the API server", lambda: cluster.kubectl("get", "--raw=/readyz", "--request-timeout=2s"))
+        yield cluster
+
+
 def _issue_credentials(cluster: Kubernetes) -> None:
     address = IPv4Address(cluster.control.wire.address)
     authority = ClusterAuthority(cluster.directory, f"https://{address}:6443")

@@ -150,6 +150,7 @@ REST = (
     _integration("suite"),
     _integration("guardian"),
     _integration("manifest"),
+    _integration("kube_rules"),
     replace(_end_to_end("e2e", "founded", "tests/e2e", "-m", "not plain"), slow=_SLOW_E2E),
     Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),
 )

@@ -85,7 +85,7 @@ def parse_duration(text: str) -> float:
     from veil.kube_rules import duration
 
     try:
-        return duration.parse_duration(text, units=(*duration.UNITS, "d", ""))
+        return duration.parse_go_duration(text, more_units=("d", ""))
     except InvalidInput:
         raise ConfigInvalid(f"{text!r} is not a duration", hint="for example 30s, 5m, 1h30m") from None
 

@@ -9,9 +9,9 @@ import hashlib
 from copy import deepcopy
 
 from veil.gitops.editors import with_mark
-from veil.gitops.field_paths import ITEM, Path, fields_of, remove_field, value_at
 from veil.gitops.nested import PERSONAL
 from veil.gitops.owner import OWNER, Identity, mark
+from veil.kube_rules.field_paths import ITEM, Path, fields_of, remove_field
 from veil.manifest.values.container_resources import RESERVED_ONLY, is_reserved_only
 from veil.manifest.withheld import WITHHELD
 from veil.rollout.names import SUPPLIED, TEMPLATE_GENERATION
@@ -70,12 +70,7 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
 
     rest = deepcopy(live)
     for path in sorted(filter(was_said, _said(live) - _said(applied)), key=len):
-        if not path[-1].startswith(ITEM):
-            remove_field(rest, path)
-        elif (item := value_at(rest, path)) is not None:  # a container goes with what others have added to it
-            value_at(rest, path[:-1]).remove(item)
-            if not value_at(rest, path[:-1]):
-                remove_field(rest, path[:-1])
+        remove_field(rest, path)  # a container goes with what others have added to it
     return {"spec": {}} | rest
 
 

@@ -1,6 +1,8 @@
 """Renders kubectl's templates of JSONPath: ``{range .items[*]}{.metadata.name}{"\\n"}{end}``.
 
-Paths may have names, quoted names, numbers, slices, ``*``, ``..name`` and filters that compare one path with one value.
+Paths may have names, quoted names, numbers, slices, lists of these, ``*``, ``..`` and filters. Unlike in kubectl, an index beyond
+the end and a comparison of two types find nothing instead of failing, a quoted name may have dots, ``$`` in a range is the root,
+and a float has Python's spelling.
 https://kubernetes.io/docs/reference/kubectl/jsonpath/
 """
 
@@ -12,15 +14,18 @@ from typing import Any
 from veil.errors import InvalidInput
 
 _PART = re.compile(r"\{((?:[^{}\"']|\"(?:[^\"\\]|\\.)*\"|'(?:[^'\\]|\\.)*')*)\}")
+_QUOTED = r""" "[^"]*"|'[^']*' """.strip()
+_NAME = r"(?:[^\s.,\[\]$@{}\\]|\\.)+"
+_MEMBER = re.compile(rf"{_QUOTED}|\*|(?:-?\d+)?:(?:-?\d+)?(?::(?:[1-9]\d*)?)?|-?\d+")
 _STEP = re.compile(
-    r"""\.\.(?P<deep>[\w-]+)
-    | \.?\[\?\(\s*@(?P<left>[^=!<>\s)]*)\s*(?:(?P<how>==|!=|<=|>=|<|>)\s*(?P<right>"[^"]*"|'[^']*'|[^\s)]+)\s*)?\)\]
-    | \[\s*(?P<quoted>"[^"]*"|'[^']*')\s*\]
-    | \[\s*(?P<all>\*)?(?P<from>-?\d+)?(?P<slice>:)?(?P<to>-?\d+)?\s*\]
-    | \.(?P<name>\*|(?:[\w/-]|\\.)+)
+    rf"""(?P<deep>\.)(?=\.[^.])
+    | \.?\[\?\(\s*@(?P<left>[^=!<>\s)]*)\s*(?:(?P<how>==|!=|<=|>=|<|>)\s*(?P<right>{_QUOTED}|[^\s)]+)\s*)?\)\]
+    | \.?\[\s*(?P<members>(?:{_MEMBER.pattern})(?:\s*,\s*(?:{_MEMBER.pattern}))*)?\s*\]
+    | \.(?P<name>{_NAME})
     """,
     re.VERBOSE,
 )
+_ESCAPED_BY_GO = re.compile("[<>&\u2028\u2029]")
 _COMPARED: dict[str, Callable[[Any, Any], bool]] = {
     "==": lambda one, other: one == other,
     "!=": lambda one, other: one != other,
@@ -46,7 +51,13 @@ def values(path: str, value: Any) -> list[Any]:
     """Returns everything that ``path`` leads to; nothing where a field is not there. Raises InvalidInput."""
     found = [value]
     for step in _steps(path):
-        found = [below for one in found for below in _below(step, one)]
+        if step["deep"]:
+            found = [part for above in found for part in _everything(above) if _items(part)]
+        elif step["members"]:
+            members = _MEMBER.findall(step["members"])
+            found = [below for member in members for above in found for below in _member(member, above)]
+        else:
+            found = [below for above in found for below in _below(step, above)]
     return found
 
 
@@ -57,7 +68,7 @@ def _parts(template: str) -> list[tuple[str, str]]:
         parts += [("text", template[at : match.start()])] * (match.start() > at) + [("path", match[1].strip())]
         at = match.end()
     rest = template[at:]
-    if "{" in rest or "}" in rest:
+    if "{" in rest:
         raise InvalidInput(f"the template {template!r} has an unmatched brace")
     return [*parts, ("text", rest)] if rest else parts
 
@@ -103,34 +114,44 @@ def _steps(path: str) -> Iterator[Step]:
 
 
 def _below(step: Step, value: Any) -> list[Any]:
-    if step["deep"]:
-        return [found for part in _everything(value) if isinstance(part, dict) for found in _named(part, step["deep"])]
     if step["left"] is not None:
         return [item for item in _items(value) if _matches(step, item)]
-    if step["quoted"]:
-        return _named(value, _unquoted(step["quoted"]))
-    if step["name"] == "*" or step["all"]:
+    if step["name"] == "*":
         return _items(value)
     if step["name"]:
         return _named(value, re.sub(r"\\(.)", r"\1", step["name"]))
+    return _member("0", value)
+
+
+def _member(text: str, value: Any) -> list[Any]:
+    """Returns what one name, index or slice in brackets leads to."""
+    if text[0] in "\"'":
+        return _named(value, _unquoted(text))
+    if text == "*":
+        return _items(value)
     if not isinstance(value, list):
         return []
-    if step["slice"]:
-        return value[int(step["from"] or 0) : int(step["to"]) if step["to"] else None]
-    index = int(step["from"] or 0)
-    return [value[index]] if -len(value) <= index < len(value) else []
+    if ":" in text:
+        return value[slice(*(int(number) if number else None for number in text.split(":")))]
+    return [value[int(text)]] if -len(value) <= int(text) < len(value) else []
 
 
 def _matches(step: Step, item: Any) -> bool:
-    found = values(step["left"], item)
-    if step["how"] is None or not found:
-        return bool(found)
-    right = step["right"]
-    wanted = _unquoted(right) if right[0] in "\"'" else json.loads(right) if re.fullmatch(r"-?\d+|true|false", right) else right
+    left = values(step["left"], item)
+    if step["how"] is None or not left:
+        return bool(left)
     try:
-        return _COMPARED[step["how"]](found[0], wanted)
+        return any(_COMPARED[step["how"]](left[0], right) for right in _operand(step["right"], item)[:1])
     except TypeError:
         return False
+
+
+def _operand(text: str, item: Any) -> list[Any]:
+    if text[0] in "\"'":
+        return [_unquoted(text)]
+    if text[0] == "@":
+        return values(text, item)
+    return [json.loads(text) if re.fullmatch(r"-?(0|[1-9]\d*)(\.\d+)?|true|false", text) else text]
 
 
 def _named(value: Any, name: str) -> list[Any]:
@@ -153,4 +174,7 @@ def _unquoted(text: str) -> str:
 
 
 def _shown(value: Any) -> str:
-    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    if isinstance(value, str):
+        return value
+    text = json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"))
+    return _ESCAPED_BY_GO.sub(lambda sign: f"\\u{ord(sign[0]):04x}", text)

@@ -1,7 +1,7 @@
 """Parses Kubernetes quantities into exact integers: milli-cores, bytes, counts.
 
-The grammar is Kubernetes' (``resource.Quantity``): a decimal number and a suffix. What would have to be rounded is refused, as is
-what makes no sense, such as a fraction of a byte.
+The grammar is Kubernetes' (``resource.Quantity``): a decimal number and a suffix. The parsers refuse what they would have
+to round, so a manifest's figures are rounded before them.
 """
 
 import json
@@ -45,6 +45,15 @@ def in_whole_bytes(value: str | float) -> str | float:
     except InvalidInput:
         return value
     return value if size.denominator == 1 or size < _BINARY["Ki"] else str(ceil(size))
+
+
+def in_whole_millicores(value: str | float) -> str | float:
+    """Returns cores with a fraction of 1m rounded up, and anything else as it is."""
+    try:
+        milli = _parse(value) * 1000
+    except InvalidInput:
+        return value
+    return value if milli.denominator == 1 else format_cpu(ceil(milli))
 
 
 def parse_count(value: str | float) -> int:

@@ -18,8 +18,16 @@ Match = Callable[[Obj], bool]
 _KEY = r"[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?"
 _SET = re.compile(rf"^(?P<key>{_KEY})\s+(?P<op>in|notin)\s*\((?P<values>[^()]*)\)$")
 _EQUAL = re.compile(rf"^(?P<key>{_KEY})\s*(?P<op>==|=|!=)\s*(?P<value>[A-Za-z0-9._-]*)$")
+_COMPARED = re.compile(rf"^(?P<key>{_KEY})\s*(?P<op>[<>])\s*(?P<value>[0-9]{{1,18}})$")
+_MISTYPED_LIST = re.compile(r"\(.*([=!<>]|[^\s,(]\s+[^\s,)])")
+_NUMBER = re.compile(r"[0-9]{1,18}")
 _EXISTS = re.compile(rf"^(?P<not>!?)\s*(?P<key>{_KEY})$")
 _FIELD = re.compile(r"^(?P<key>[A-Za-z0-9.\[\]_/-]+)(?P<op>!=|==|=)(?P<value>.*)$")
+_FIELD_TERM = re.compile(r"(?:\\.?|[^,\\])+", re.DOTALL)
+_ESCAPED = re.compile(r"\\([\\,=])")
+
+_UNSET = {"spec.hostNetwork": "false", "spec.unschedulable": "false", "status.succeeded": "0", "status.replicas": "0"}
+"""Objects leave these fields out while they have these values."""
 
 
 def selects(label_selector: Obj, labels: Mapping[str, str]) -> bool:
@@ -52,7 +60,7 @@ def by_labels(text: str) -> Callable[[Mapping[str, str]], bool]:
 def by_fields(text: str) -> Match:
     """Returns a test of objects for a field selector. Raises InvalidInput. A field that is missing equals the empty string."""
     _bounded(text)
-    tests = [_field_term(term) for term in text.split(",") if term]
+    tests = [_field_term(term) for term in _FIELD_TERM.findall(text)]
     return lambda obj: all(test(obj) for test in tests)
 
 
@@ -65,6 +73,8 @@ def selector(*, namespace: str = "", name: str = "", labels: str = "", fields: s
         tests.append(lambda obj: obj["metadata"].get("name") == name)
     if labels:
         of_labels = by_labels(labels)
+        if mistyped := next(filter(_MISTYPED_LIST.search, _terms(labels)), None):  # a stored TaskPool may have one
+            raise _no_label_term(mistyped)
         tests.append(lambda obj: of_labels(obj["metadata"].get("labels") or {}))
     if fields:
         tests.append(by_fields(fields))
@@ -73,12 +83,12 @@ def selector(*, namespace: str = "", name: str = "", labels: str = "", fields: s
 
 def fields_of(selector: str) -> list[str]:
     """Returns the fields that a field selector names. Raises InvalidInput."""
-    return [_field_parts(term)["key"] for term in selector.split(",") if term]
+    return [_field_parts(term)["key"] for term in _FIELD_TERM.findall(selector)]
 
 
 def lasting(fields: str) -> str:
     """Returns the terms of a field selector that are about what never changes in an object."""
-    return ",".join(term for term in fields.split(",") if re.match(r"metadata\.(name|namespace)[!=]", term))
+    return ",".join(term for term in _FIELD_TERM.findall(fields) if re.match(r"metadata\.(name|namespace)[!=]", term))
 
 
 def _bounded(text: str) -> None:
@@ -105,10 +115,17 @@ def _label_term(term: str) -> Callable[[Mapping[str, str]], bool]:
     if found := _EQUAL.match(term):
         key, value, equal = found["key"], found["value"], found["op"] != "!="
         return lambda labels: (labels.get(key) == value) == equal
+    if found := _COMPARED.match(term):
+        key, bound, sign = found["key"], int(found["value"]), 1 if found["op"] == ">" else -1
+        return lambda labels: bool(_NUMBER.fullmatch(labels.get(key, ""))) and (int(labels[key]) - bound) * sign > 0
     if found := _EXISTS.match(term):
         key, there = found["key"], not found["not"]
         return lambda labels: (key in labels) == there
-    raise InvalidInput(f"unable to parse the label selector {term!r}", hint="for example app=web,tier!=db,env in (a,b)")
+    raise _no_label_term(term)
+
+
+def _no_label_term(term: str) -> InvalidInput:
+    return InvalidInput(f"unable to parse the label selector {term!r}", hint="for example app=web,tier!=db,env in (a,b)")
 
 
 def _field_parts(term: str) -> re.Match[str]:
@@ -120,8 +137,9 @@ def _field_parts(term: str) -> re.Match[str]:
 
 def _field_term(term: str) -> Match:
     found = _field_parts(term)
-    path, value, equal = found["key"].split("."), found["value"], found["op"] != "!="
-    return lambda obj: (_text(dig(obj, path)) == value) == equal
+    path, value, equal = found["key"].split("."), _ESCAPED.sub(r"\1", found["value"]), found["op"] != "!="
+    is_unset = value in ("", _UNSET.get(found["key"]))
+    return lambda obj: (is_unset if (present := dig(obj, path)) is None else _text(present) == value) == equal
 
 
 def dig(obj: Any, path: list[str]) -> Any:
@@ -134,6 +152,4 @@ def dig(obj: Any, path: list[str]) -> Any:
 
 
 def _text(value: Any) -> str:
-    if value is None:
-        return ""
     return str(value).lower() if isinstance(value, bool) else str(value)

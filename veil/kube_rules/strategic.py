@@ -1,7 +1,7 @@
 """Applies Kubernetes' strategic merge patches, which kubectl sends for Kubernetes' own kinds.
 
 Lists of some fields are merged item by item, by a key of their items; all other lists are replaced. Which these are is a part
-of Kubernetes' types, and clients know it as well: ``MERGE_KEYS`` has them for the kinds that are served.
+of Kubernetes' types: see :mod:`veil.kube_rules.merge_keys`.
 https://kubernetes.io/docs/tasks/manage-kubernetes-objects/update-api-object-kubectl-patch/
 """
 
@@ -10,29 +10,8 @@ from collections import deque
 from typing import Any
 
 from veil.errors import InvalidInput
+from veil.kube_rules.merge_keys import MERGE_KEYS, SETS, merge_key
 from veil.types import Obj
-
-MERGE_KEYS: dict[str, tuple[str, ...]] = {
-    "containers": ("name",),
-    "initContainers": ("name",),
-    "ephemeralContainers": ("name",),
-    "volumes": ("name",),
-    "env": ("name",),
-    "imagePullSecrets": ("name",),
-    "ports": ("containerPort", "port"),
-    "volumeMounts": ("mountPath",),
-    "volumeDevices": ("devicePath",),
-    "schedulingGates": ("name",),
-    "resourceClaims": ("name",),
-    "hostAliases": ("ip",),
-    "topologySpreadConstraints": ("topologyKey",),
-    "conditions": ("type",),
-    "ownerReferences": ("uid",),
-}
-"""The lists of these fields are merged, by the first of the named keys that an item has."""
-
-_SETS = ("finalizers",)
-"""These fields have lists of texts that are merged."""
 
 _DIRECTIVE, _ORDER, _DELETED, _RETAINED = "$patch", "$setElementOrder/", "$deleteFromPrimitiveList/", "$retainKeys"
 
@@ -78,7 +57,7 @@ def _map(target: Any, patch: Obj) -> Any:
 
 def _list(field: str, target: Any, change: list[Any], order: Any) -> list[Any]:
     before = target if isinstance(target, list) else []
-    if field in _SETS:
+    if field in SETS:
         merged = list({_key(field, item): item for item in (*before, *change)}.values())
         kept, named = before, change
     elif field in MERGE_KEYS and all(isinstance(item, dict) for item in (*before, *change)):
@@ -112,9 +91,8 @@ def _key(field: str, item: Any) -> str:
     """Returns what tells an item from the others of its list."""
     if field not in MERGE_KEYS or not isinstance(item, dict):
         return repr(item)
-    for name in MERGE_KEYS[field]:
-        if name in item:
-            return repr(item[name])
+    if name := merge_key(field, item):
+        return repr(item[name])
     raise InvalidInput(f"an item of {field} in a strategic merge patch needs its {MERGE_KEYS[field][0]}")
 
 

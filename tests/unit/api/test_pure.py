@@ -23,13 +23,14 @@ from veil.errors import (
     FieldError,
     Forbidden,
     InvalidInput,
+    LimitExceeded,
     ManifestInvalid,
     MeshUnavailable,
     NotFound,
     VeilError,
 )
 from veil.kube_rules import patches
-from veil.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
+from veil.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels, selector
 from veil.manifest.schemas import KINDS as SCHEMA_KINDS
 from veil.manifest.schemas import schema
 from veil.manifest.validation.validate import default
@@ -62,6 +63,7 @@ from veil.wire.placement.rounds import LeafBatch
         ("app notin (web)", ["b", "none"]),
         ("example.org/x=1", ["b"]),
         ("app in (web,db),!tier", ["a"]),
+        ("example.org/x>0,example.org/x<2", ["b"]),
     ],
 )
 def test_label_selectors(text: str, matching: list[str]) -> None:
@@ -78,6 +80,15 @@ def test_label_selectors(text: str, matching: list[str]) -> None:
 def test_selectors_that_are_not_understood_are_refused(text: str) -> None:
     with pytest.raises(InvalidInput):
         by_labels(text)
+
+
+def test_a_list_without_its_comma_selects_nothing_by_accident() -> None:
+    with pytest.raises(InvalidInput):
+        selector(labels="app notin (web db)")
+
+
+def test_field_selectors_know_escapes_and_flags_that_are_left_out() -> None:
+    assert by_fields(r"reason=a\,b\=c,spec.unschedulable=false")({"reason": "a,b=c"})
 
 
 def test_field_selectors() -> None:
@@ -138,6 +149,11 @@ def test_merging_changes_neither_side(target: Any, patch: Any) -> None:
 def test_json_patches_that_do_not_fit_are_refused(operations: Any) -> None:
     with pytest.raises(InvalidInput):
         patches.json_patch({"a": 1}, operations)
+
+
+def test_a_json_patch_cannot_double_an_object_without_end() -> None:
+    with pytest.raises(LimitExceeded):
+        patches.json_patch({"a": ["x" * 100]}, [{"op": "copy", "from": "/a", "path": "/a/-"}] * 16)
 
 
 # server-side apply
@@ -221,11 +237,11 @@ def test_containers_and_their_variables_belong_to_who_applied_them() -> None:
     both = applied(team, "other", containers=[{"name": "main", "env": [{"name": "B", "value": "2"}]}])
     main, side = both["spec"]["containers"]
     assert (main["image"], side) == ("nginx:1", SIDE)
-    assert main["env"] == [{"name": "B", "value": "2"}, {"name": "A", "value": "1"}]
+    assert main["env"] == [{"name": "A", "value": "1"}, {"name": "B", "value": "2"}]
     with pytest.raises(Rejected, match="image"):
         applied(both, "other", containers=[{"name": "main", "image": "nginx:2"}])
     alone = applied(both, "team", containers=[SIDE])
-    assert alone["spec"]["containers"] == [SIDE, {"name": "main", "env": [{"name": "B", "value": "2"}]}]
+    assert alone["spec"]["containers"] == [{"name": "main", "env": [{"name": "B", "value": "2"}]}, SIDE]
     assert applied(alone, "other", more=1)["spec"] == {"containers": [SIDE], "more": 1}
 
 

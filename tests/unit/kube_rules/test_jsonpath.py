@@ -35,7 +35,7 @@ LIST: dict[str, Any] = {
         ("{.items[?(@.metadata.labels)].metadata.name}", "a"),
         (r"{.items[0].metadata.labels.app\.example/x}", "1"),
         ('{range .items[*]}{.metadata.name}{"\\t"}{.status.capacity}{"\\n"}{end}', "a\t4\nb\t8\n"),
-        ("{.items[0].status}", '{"capacity": 4, "ready": true}'),
+        ("{.items[0].status}", '{"capacity":4,"ready":true}'),
         ("name={.items[0].metadata.name}!", "name=a!"),
         ("{.nothing.here}", ""),
         ("{$.kind}", "List"),

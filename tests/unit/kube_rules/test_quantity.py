@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from veil.errors import InvalidInput
 from veil.kube_rules.quantity import QUANTITY_MAX, format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
+from veil.manifest.values.whole_figures import with_whole_figures
 
 
 @pytest.mark.parametrize(
@@ -117,3 +118,10 @@ def test_decimals_are_exact(whole: int, part: int, suffix: str) -> None:
 def test_any_text_is_read_or_refused(text: str) -> None:
     with suppress(InvalidInput):
         assert 0 <= parse_cpu(text) <= QUANTITY_MAX
+
+
+def test_a_manifests_cores_are_rounded_up_to_1m() -> None:
+    assert with_whole_figures({"limits": {"cpu": 0.0625}, "requests": {"cpu": "1u"}}) == {
+        "limits": {"cpu": "63m"},
+        "requests": {"cpu": "1m"},
+    }

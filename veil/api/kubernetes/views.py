@@ -24,7 +24,7 @@ from veil.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.manifest.kubernetes.init_resources import in_template
 from veil.manifest.kubernetes.task_pools import is_pool
 from veil.manifest.sidecars import lasting
-from veil.manifest.values.whole_bytes import with_whole_bytes
+from veil.manifest.values.whole_figures import with_whole_figures
 from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients
@@ -133,7 +133,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
     """
     if kind.stored == "GitSource":
         return _without_copies(obj)
-    obj = with_whole_bytes(obj)
+    obj = with_whole_figures(obj)
     wanted = (kind.resource.api_version, kind.resource.kind)
     form = form_of(*(("v1", "Namespace") if kind.stored == "Namespace" else wanted))
     if form is None or kind.view:

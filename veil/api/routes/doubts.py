@@ -10,7 +10,7 @@ from aiohttp.typedefs import Handler, Middleware
 from veil.api.routes.replies import TARGET
 from veil.client.answers import warning_header
 from veil.errors import DeadlineExceeded, VeilError
-from veil.kube_rules.duration import parse_duration
+from veil.kube_rules.duration import parse_go_duration
 
 log = logging.getLogger(__name__)
 
@@ -46,7 +46,7 @@ class LateWrites:
     async def answer_in_time(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         is_write = request.method != "GET" and "Upgrade" not in request.headers
         timeout = request.query.get("timeout") or "0"
-        if not is_write or timeout == "0" or not (timeout_s := parse_duration(timeout)):
+        if not is_write or not (timeout_s := parse_go_duration(timeout)):
             return await handler(request)
         write = asyncio.ensure_future(handler(request))
         self._running.add(write)

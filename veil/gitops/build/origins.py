@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Self
 
 from veil.errors import FieldError
-from veil.gitops.build.merge_keys import identity
+from veil.kube_rules.kustomize import identity
 from veil.manifest.kubernetes.forms import FORMS
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import REFUSED_KINDS

@@ -5,17 +5,14 @@ from dataclasses import replace
 from typing import Any
 
 from veil.errors import InvalidInput
-from veil.gitops.build.merge_keys import identity, merge_key
 from veil.gitops.build.origins import BuiltObject, Origin, copied, has_metadata
 from veil.gitops.build.problems import invalid
 from veil.gitops.build.targets import named
+from veil.kube_rules.kustomize import DELETED, PatchInvalid, merged
 from veil.kube_rules.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 from veil.manifest.parse import documents
 from veil.manifest.validation.explain import near
 from veil.manifest.values.located import Located, Path
-
-_DELETED = object()
-"""A merge patch makes this of something that it deletes."""
 
 
 def inline(text: str, around: Located, path: Path, source: Sequence[str]) -> list[Located]:
@@ -62,10 +59,13 @@ def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
     if isinstance(patch.value, list):
         value: Any = _by_operations(obj, patch)
     elif isinstance(patch.value, dict):
-        value = _merged(obj.value, _without_identity(patch.value), patch, ())
+        try:
+            value = merged(obj.value, _without_identity(patch.value))
+        except PatchInvalid as error:
+            raise invalid(patch, error.place, error.message) from error
     else:
         raise invalid(patch, (), "a patch is an object (merge patch) or a list of operations (JSON patch)")
-    if value is _DELETED:
+    if value is DELETED:
         return None
     if not has_metadata(value):
         raise invalid(patch, (), f"{obj.kind} {obj.name} would be left without a valid kind, metadata or spec")
@@ -87,59 +87,7 @@ def _by_operations(obj: BuiltObject, patch: Located) -> dict[str, Any]:
     value: dict[str, Any] = copied(obj.value)
     for index, operation in enumerate(patch.value):
         try:
-            value = _operated(value, operation)
+            value = json_patch(value, [operation])
         except InvalidInput as error:
             raise invalid(patch, (index,), f"{obj.kind} {obj.name}: {error.message}") from error
     return value
-
-
-def _operated(value: dict[str, Any], operation: Any) -> dict[str, Any]:
-    """As kustomize has it, a field that is not there can be replaced too; an item of a list cannot."""
-    try:
-        return json_patch(value, [operation])
-    except InvalidInput:
-        replaces = isinstance(operation, dict) and operation.get("op") == "replace"
-        field = str(operation.get("path")).rpartition("/")[2] if replaces else "-"
-        if field == "-" or field.isdigit():
-            raise
-    return json_patch(value, [operation | {"op": "add"}])
-
-
-def _merged(old: Any, new: Any, patch: Located, path: Path) -> Any:
-    """Returns ``old`` as the merge patch ``new``, at ``path`` of ``patch``, makes it. Nothing given is changed."""
-    if isinstance(new, list):
-        if merge_key(path):
-            return _merged_items(old if isinstance(old, list) else [], new, patch, path)
-        items = [_merged(None, item, patch, (*path, index)) for index, item in enumerate(new)]
-        return [item for item in items if item is not _DELETED]
-    if not isinstance(new, dict):
-        return new
-    directive = _directive(new, patch, path)
-    if directive == "delete":
-        return _DELETED
-    result = dict(old) if isinstance(old, dict) and directive != "replace" else {}
-    for key, item in new.items():
-        if key != "$patch":
-            result[key] = _DELETED if item is None else _merged(result.get(key), item, patch, (*path, key))
-    return {key: item for key, item in result.items() if item is not _DELETED}
-
-
-def _merged_items(old: list[Any], new: list[Any], patch: Located, path: Path) -> list[Any]:
-    """As kustomize has it: what the patch names comes first, in its order, and then the rest."""
-    if {"$patch": "replace"} in new:
-        old, new = [], [item for item in new if item != {"$patch": "replace"}]
-    left = {identity(path, item) or index: item for index, item in enumerate(old)}
-    merged = []
-    for index, item in enumerate(new):
-        own = identity(path, item)
-        if own is None:
-            raise invalid(patch, (*path, index), f"{merge_key(path)} is missing: a merge patch needs it to find the item")
-        merged.append(_merged(left.pop(own, None), item, patch, (*path, index)))
-    return [item for item in (*merged, *left.values()) if item is not _DELETED]
-
-
-def _directive(value: dict[str, Any], patch: Located, path: Path) -> str:
-    for key in value:
-        if key.startswith("$") and (key != "$patch" or value[key] not in ("delete", "replace", "merge")):
-            raise invalid(patch, (*path, key), "is not supported: the only directive is $patch, with delete, replace or merge")
-    return str(value.get("$patch", "merge"))

@@ -10,9 +10,9 @@ from copy import deepcopy
 from typing import Any, Protocol
 
 from veil.errors import FieldError, InvalidInput, RenderFailed
-from veil.gitops.field_paths import Path, fields_of, set_field, value_at
 from veil.gitops.owner import Identity
 from veil.gitops.status import named
+from veil.kube_rules.field_paths import Path, fields_of, set_field, value_at
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 

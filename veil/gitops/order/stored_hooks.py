@@ -14,10 +14,10 @@ import msgspec
 from veil.errors import InvalidInput
 from veil.gitops import hooks
 from veil.gitops.editors import with_mark
-from veil.gitops.field_paths import set_field
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
 from veil.gitops.status import digest_of
+from veil.kube_rules.field_paths import set_field
 from veil.manifest.fates.marks import Effect, mark_with
 from veil.manifest.schemas import API_VERSION, identity_of
 from veil.types import Obj

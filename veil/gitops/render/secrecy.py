@@ -15,7 +15,7 @@ from urllib.parse import quote_plus
 import yaml
 
 from veil.errors import FieldError
-from veil.gitops.field_paths import fields_of, set_field, value_at
+from veil.kube_rules.field_paths import fields_of, set_field, value_at
 from veil.manifest.validation.explain import MASK
 from veil.types import Obj
 

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from veil.errors import InvalidInput
 from veil.kube_rules import duration
+from veil.kube_rules.quantity import format_bytes
 from veil.types import Obj
 
 _SIZE = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*(b|kb?|mb?|gb?)?\Z", re.IGNORECASE)
@@ -59,10 +60,7 @@ def quantity(value: Any) -> str:
     match = _SIZE.match(text(value))
     if match is None:
         raise ValueError(f"{value!r} is not a size: for example 512m")
-    size = math.ceil(float(match[1]) * _UNITS[(match[2] or "b")[0].lower()])
-    return next(
-        (f"{size // unit}{name}" for name, unit in (("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10)) if size % unit == 0), str(size)
-    )
+    return format_bytes(math.ceil(float(match[1]) * _UNITS[(match[2] or "b")[0].lower()]))
 
 
 def seconds(value: Any) -> int:

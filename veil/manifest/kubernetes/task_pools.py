@@ -147,6 +147,8 @@ def broken(workload: Obj) -> Iterator[tuple[Path, str]]:
         by_labels(template[POOL]["selector"])
     except InvalidInput as error:
         yield ("spec", "template", POOL, "selector"), error.message
+    if {"<", ">"} & set(template[POOL]["selector"]):
+        yield ("spec", "template", POOL, "selector"), "nodes before 0.9.0 compare no numbers: list them, as in size in (1,2)"
 
 
 def written_at(path: Path) -> Path:

@@ -24,7 +24,7 @@ from veil.manifest.validation.quick_check import conforms
 from veil.manifest.validation.roles import NO_TOKENS, read_role
 from veil.manifest.validation.rules import broken_rules
 from veil.manifest.values.located import Located
-from veil.manifest.values.whole_bytes import with_whole_bytes
+from veil.manifest.values.whole_figures import with_whole_figures
 from veil.types import Obj
 
 if TYPE_CHECKING:
@@ -179,7 +179,7 @@ def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = Tr
     kind = _kind_of(located)  # as the user wrote it
     if kind in ROLE_KINDS and kind in kinds:
         return read_role(located)
-    located = in_our_form(replace(located, value=with_whole_bytes(_without_nulls(located.value))))
+    located = in_our_form(replace(located, value=with_whole_figures(_without_nulls(located.value))))
     errors = list(_errors(located, kinds, rules=rules))
     if errors:
         errors = sorted(dict.fromkeys(errors), key=lambda error: error.line)

@@ -16,6 +16,7 @@ from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned, RestartPolicy
 from veil.errors import ContainerFailed, ImageUnavailable
 from veil.manifest.job_policies import Says, verdict
+from veil.manifest.kubernetes.pods import POD_RULES
 from veil.pods.instances.records import PodRecord
 from veil.pods.instances.views import ContainerView, InstanceView, PodView
 from veil.runtime.images.reference import check_registry, parse_reference
@@ -23,6 +24,9 @@ from veil.runtime.ports import Container, ContainerState
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 OVER_LIMIT = "it used more than its ephemeral-storage, or than the sizeLimit of a volume"
+
+NO_FULL_NAME = "on this node the pod does not know its full name: its subdomain and setHostnameAsFQDN have no effect inside"
+"""A kubelet would put the cluster's own namespace and domain into that name."""
 
 _NO_START = {"CreateContainerConfigError", "CreateContainerError", "RunContainerError", "StartError", "ContainerCannotRun"}
 _ON_ITS_WAY = {plain.CONTAINER_CREATING, plain.INITIALIZING, plain.NOT_STARTED}
@@ -102,7 +106,8 @@ def present_report(
     pod, evicted = view.current(record.pod), view.last_finished()
     if pod is not None and (pod.is_leaving or pod.is_evicted or (is_given_up and pod.silent_since_s is not None)):
         pod = None
-    report = _of_pod(plan, pod, now_s, notice)
+    has_subdomain = (plan.template.get(POD_RULES) or {}).get("subdomain")
+    report = _of_pod(plan, pod, now_s, notice or (NO_FULL_NAME if has_subdomain else ""))
     status = report.status
     if view.controller is not None and view.controller.failure == plain.DEADLINE_EXCEEDED:
         first = Container(id=plan.containers[0].spec.id, state=ContainerState.RUNNING)

@@ -21,7 +21,7 @@ from tests.unit.pods.instances.seen import (
 from tests.unit.pods.objects.instances import container
 from veil.agent.plan.spec import InstancePlan
 from veil.pods.instances.records import PodRecord
-from veil.pods.instances.status import OVER_LIMIT, PodReport, final_report, noted, present_report
+from veil.pods.instances.status import NO_FULL_NAME, OVER_LIMIT, PodReport, final_report, noted, present_report
 from veil.pods.instances.views import OVERDUE_S, InstanceView
 from veil.types import Obj
 
@@ -79,6 +79,12 @@ def test_figures_are_those_of_the_templates_containers_alone() -> None:
     assert (status.restarts, status.exit_code, status.started_s, status.message) == (3, 0, NOW_S - 50, "a name")
     gated = pod(waiting("PodInitializing"), initContainerStatuses=[running("veil-gate")])
     assert brief(present(SERVER, view(gated)))[:2] == ("Pending", "ContainerCreating")
+
+
+def test_a_running_pod_says_that_it_lacks_its_subdomain() -> None:
+    for rules, message in (({"subdomain": "ranks"}, NO_FULL_NAME), ({}, "")):
+        status = present(plan(podRules=rules), view(pod(running()))).status
+        assert (status.phase, status.ready, status.message) == ("Running", True, message)
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,11 @@
-"""Rounds the sizes of a manifest up to whole bytes, as a kubelet does with ``1.2Gi``. Pure.
+"""Rounds the figures of a manifest up to whole bytes and millicores, as Kubernetes does with ``1.2Gi`` and ``0.0625``. Pure.
 
-It happens before a manifest is stored, because nodes before 0.9.0 read no fraction of a byte.
+It happens before a manifest is stored, because nodes before 0.9.0 read no such fractions.
 """
 
 from typing import Any
 
-from veil.kube_rules.quantity import in_whole_bytes
+from veil.kube_rules.quantity import in_whole_bytes, in_whole_millicores
 
 _RESOURCES = ("memory", "ephemeral-storage", "storage")
 _SIZES = {"requests": _RESOURCES, "limits": _RESOURCES, "emptyDir": ("sizeLimit",), "claim": ("size",)}
@@ -19,16 +19,18 @@ _DEPTH_MAX = 16
 """No size lies deeper, and a body that is not validated yet may be nested without end."""
 
 
-def with_whole_bytes(value: Any, holder: str = "", depth: int = 0) -> Any:
-    """Returns an object of any form with its sizes rounded. What is malformed stays, for validation to name."""
+def with_whole_figures(value: Any, holder: str = "", depth: int = 0) -> Any:
+    """Returns an object of any form with its figures rounded. What is malformed stays, for validation to name."""
     if depth > _DEPTH_MAX or not isinstance(value, dict | list):
         return value
     if isinstance(value, list):
-        return [with_whole_bytes(item, holder, depth + 1) for item in value]
+        return [with_whole_figures(item, holder, depth + 1) for item in value]
     rounded = dict(value)
     for name, field in value.items():
         if name in _HOLDERS:
-            rounded[name] = with_whole_bytes(field, name, depth + 1)
+            rounded[name] = with_whole_figures(field, name, depth + 1)
         elif name in _SIZES.get(holder, ()) and isinstance(field, str | float):
             rounded[name] = in_whole_bytes(field)
+        elif name == "cpu" and holder in ("requests", "limits") and isinstance(field, str | float):
+            rounded[name] = in_whole_millicores(field)
     return rounded

@@ -1,20 +1,18 @@
 """Generated strategic merge patches give what `kubectl patch --local` gives, which runs the API server's code."""
 
-import json
-import shutil
-import subprocess
 from random import Random
 from typing import Any
 
 import pytest
 
+from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl, patched_by_kubectl
 from tests.seeds import SEED
 from veil.kube_rules.strategic import strategic
 from veil.types import Obj
 
-pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="needs kubectl")
+pytestmark = needs_kubectl
 
-PATCHES, OBJECTS = 24, 25
+PATCHES, OBJECTS = 24 * ROUNDS, 25
 """One run of kubectl applies one patch to all objects."""
 
 CONTAINER = {"env": "name", "ports": "containerPort", "volumeMounts": "mountPath", "volumeDevices": "devicePath", "envFrom": ""}
@@ -95,11 +93,8 @@ def without_directives(value: Any) -> Any:
 def test_a_patch_gives_what_kubectl_gives(number: int) -> None:
     chance, kind = Random(f"{SEED}/{number}"), "Pod" if number % 4 else "Service"
     objects, patch = [stored_object(chance, kind) for _ in range(OBJECTS)], generated_patch(chance, kind)
-    command = ["kubectl", "patch", "--local", "-f", "-", "-p", json.dumps(patch), "-o", r'jsonpath={@}{"\n"}']
-    kubectl = subprocess.run(command, input="\n".join(map(json.dumps, objects)), capture_output=True, text=True, check=False)
-    assert kubectl.returncode == 0, kubectl.stderr
-    for obj, line in zip(objects, kubectl.stdout.splitlines(), strict=True):
-        ours, theirs = strategic(obj, patch), without_directives(json.loads(line))
+    for obj, result in zip(objects, patched_by_kubectl(objects, "strategic", patch), strict=True):
+        ours, theirs = strategic(obj, patch), without_directives(result)
         for part in ("metadata", "spec"):
             for field in sorted(ours[part] | theirs[part]):
                 assert ours[part].get(field) == theirs[part].get(field), f"{field}: {obj[part].get(field)}, {patch[part]}"
