@@ -19,7 +19,7 @@ RUNTIME ?= containerd
 help: ## this list
 	@awk -F':.*## ' '/^## / {print substr($$0, 4)} /^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: .setup/debian .setup/venv .setup/npm ## install what is missing (Debian packages, npm packages, .venv)
+setup: .setup/debian .setup/venv .setup/kernel .setup/npm ## install what is missing (Debian packages, npm packages, .venv, the compiled kernel)
 
 demo: setup ## a 3-node cluster on this machine, a workload placed under encryption, and what happened
 	@PATH="$(CURDIR)/$(BIN):$$PATH" packaging/demo --dir "$(DEV_DIR)" --runtime "$(RUNTIME)"

@@ -3,6 +3,7 @@
 Everything is the product's own: a key ceremony, public-key encryption, evaluators in child processes, a quorum that decrypts.
 The time of a single bootstrap (PBS) is the slope of one-thread wall time over the number of bootstraps, between two circuits
 under the same keys in the same run, so that what an evaluation costs besides bootstraps counts against the efficiency.
+``vs_concrete`` is the processor time of an evaluator with production keys, its checks included, over that of Concrete alone.
 
 With ``--replicas`` above 1 it reports the processor time of one evaluation instead, on one thread: of the marks that an epoch
 with sealed marks computes, beside the order that other epochs compute. The two take turns, so that both see the same load.
@@ -14,12 +15,13 @@ import json
 import os
 import random
 import statistics
+import tempfile
 import time
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import get_args
+from typing import Any, get_args
 
 import msgspec
 
@@ -81,6 +83,9 @@ class Figure(msgspec.Struct, frozen=True, kw_only=True):
     wall_s: float
     pbs: int
     pbs_efficiency: float
+    vs_concrete: float
+    production_cpu_s: float
+    """One choice with production keys, on one thread."""
     packing_loss: float | None
     wrong: int
     keys_mb: float
@@ -269,6 +274,7 @@ async def measure(nodes: int, resources: int, profile: Profile, rounds: int, *, 
     finally:
         await evaluator.close()
     single_s, wrong = await _single_pbs_s(bench, rounds)
+    production_s, vs_concrete, wrong_in_production = await _beside_concrete(nodes, profile, encoding, rounds)
     pbs = lookups(spec)
     return Figure(
         nodes=nodes,
@@ -277,8 +283,10 @@ async def measure(nodes: int, resources: int, profile: Profile, rounds: int, *, 
         wall_s=round(done.wall_s, 3),
         pbs=pbs,
         pbs_efficiency=round(pbs * single_s / (cores * done.wall_s), 3),
+        vs_concrete=round(vs_concrete, 2),
+        production_cpu_s=round(production_s, 2),
         packing_loss=round(loss_of(profile), 2),
-        wrong=done.wrong + wrong,
+        wrong=done.wrong + wrong + wrong_in_production,
         keys_mb=round(len(bench.material.evaluation_keys) / 1e6, 1),
         rss_mb=round(rss_bytes / 1e6),
         telemetry_bytes=done.telemetry_bytes,
@@ -291,6 +299,24 @@ async def measure(nodes: int, resources: int, profile: Profile, rounds: int, *, 
         cores=cores,
         load_average=round(load_average, 2),
     )
+
+
+async def _beside_concrete(nodes: int, profile: Profile, encoding: Encoding, rounds: int) -> tuple[float, float, int]:
+    """Returns the processor seconds of a new epoch's choice, their ratio to Concrete's in turns, and the wrong decisions."""
+    spec = made_exact(CircuitSpec(profile, "choose", _places(nodes)))
+    circuits = (CircuitSpec("default", "choose", NODES_MIN), spec, CircuitSpec("default", "top", NODES_MIN, NODES_MIN))
+    newest = msgspec.structs.replace(encoding, inputs="rerandomised", revision=2)
+    bench = await _bench(tuple(dict.fromkeys(circuits)), "flooded", newest)
+    async with AsyncExitStack() as stack:
+        keys_directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        options: dict[str, Any] = {"threads": 1, "evaluate_deadline_s": SEVERAL_DEADLINE_S, "keys_directory": keys_directory}
+        evaluators = ChildEvaluator(bench.material, **options), ChildEvaluator(bench.material, engine="concrete", **options)
+        for evaluator in evaluators:
+            stack.push_async_callback(evaluator.close)
+            await evaluator.start()
+        pairs = [[await bench.decide(evaluator, spec, nodes, 1, warm=True) for evaluator in evaluators] for _ in range(rounds)]
+    ratio = statistics.median(ours.cpu_s / concretes.cpu_s for ours, concretes in pairs)
+    return statistics.median(ours.cpu_s for ours, _ in pairs), ratio, sum(taken.wrong for pair in pairs for taken in pair)
 
 
 async def _single_pbs_s(bench: Bench, rounds: int) -> tuple[float, int]:

@@ -36,6 +36,10 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
 	@touch $@
 
+.setup/kernel: $(wildcard veil/fhe/kernel/*.[ch]) veil/fhe/kernel/build.py veil/fhe/kernel/instruction_sets.py .setup/venv
+	@$(BIN)/veil evaluator install
+	@touch $@
+
 # `npm install --no-save` checks the lock file's hashes. `npm ci` fails where a registry lacks another platform's optional binaries.
 .setup/npm: contracts/package.json contracts/package-lock.json | .setup
 	@echo "==> npm packages (solc, OpenZeppelin, anvil, forge) in contracts/node_modules"
@@ -62,6 +66,12 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 .setup/image-tools: packaging/image/tools.txt
 .setup/capture .setup/enforcer .setup/image-tools: | .setup
 	@SUDO="$(SUDO)" packaging/install-debian $^
+	@touch $@
+
+.setup/arm64: tests/processors/tools.txt tests/processors/make-arm64 requirements.txt | .setup/venv
+	@SUDO="$(SUDO)" packaging/install-debian $<
+	@echo "==> Python and Veil's dependencies for arm64 in $@"
+	@tests/processors/make-arm64 $@ || { rm -rf $@; exit 1; }
 	@touch $@
 
 # ------------------------------------------------------------------ built by Go

@@ -526,6 +526,12 @@ class NodeSettings:
         value.count,
         0,
     )
+    evaluator_engine: str = _setting(
+        "VEIL_EVALUATOR_ENGINE",
+        "`kernel`: Veil's kernel evaluates, and Concrete checks it. `concrete`: Concrete alone, in twice the time or more",
+        value.one_of("kernel", "concrete"),
+        "kernel",
+    )
     labels: tuple[tuple[str, str], ...] = _setting(
         "VEIL_NODE_LABELS", "up to 16 labels that workloads select nodes by: name=value, comma separated", value.labels, ()
     )

@@ -270,7 +270,7 @@ class FheUnavailable(Unavailable):
 
 
 class ClassUnreachable(FheUnavailable):
-    """No evaluator of this machine is in one of the epoch's determinism classes."""
+    """No engine of this machine gives the epoch's known answer."""
 
 
 class RuntimeUnavailable(Unavailable):

@@ -14,9 +14,9 @@ from typing import Any
 
 import numpy as np
 
+from bench.parameters.concrete_import import fhe
 from veil.fhe.circuits import keyset
 from veil.fhe.circuits.keyset import LookUpSizes, SecurityBits
-from veil.fhe.concrete_import import fhe
 from veil.fhe.encoding import MESSAGE_BITS, VALUES
 from veil.fhe.encryption.vectors import DIMENSION
 

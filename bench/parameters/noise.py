@@ -2,7 +2,7 @@
 
 A look-up rounds its input twice: before the key switch, and to the steps of its polynomial after it. Anyone can compute these
 rounding errors. Each meets one bit of a secret key, which is 1/2 plus or minus 1/2: so half of their variance is public, and a
-sender that tries many ciphertexts can pick one whose public part is large.
+sender that tries many ciphertexts can pick one whose public part is large. Centring takes that half off, but for the body's.
 """
 
 import math
@@ -43,14 +43,14 @@ class LookUpNoise:
         return math.hypot(self.public, self.secret)
 
 
-def look_up_noise(look_up: LookUp, switch_variance: float = DEALT_VARIANCE) -> LookUpNoise:
+def look_up_noise(look_up: LookUp, switch_variance: float = DEALT_VARIANCE, *, centred: bool = False) -> LookUpNoise:
     """Returns what the key switch and the two roundings add. Its key has ``switch_variance`` times the stated variance."""
     switch, words = look_up.switch, vectors.DIMENSION
     digits = words * switch.levels * (4.0**switch.base_log2 + 2) / 12
     of_key = digits * switch.deviation**2 * switch_variance
     step = 1 / (2 * look_up.polynomial_size)
     halves = (words * 4.0 ** (-switch.levels * switch.base_log2) + switch.dimension * step**2) / 48
-    return LookUpNoise(TORUS * math.sqrt(halves + step**2 / 12), TORUS * math.sqrt(halves + of_key))
+    return LookUpNoise(TORUS * math.sqrt((0 if centred else halves) + step**2 / 12), TORUS * math.sqrt(halves + of_key))
 
 
 def public_key(keys: KeySet) -> PublicKey:
@@ -69,9 +69,17 @@ def noisiest_product(key: PublicKey) -> float:
     return PHASES * product.multiples_deviation() * parameters.narrow_noise_length(key) * math.sqrt(2)
 
 
-def wrong(look_up: LookUp, room: float, given: float, tries_log2: int = 0, *, switch_variance: float = DEALT_VARIANCE) -> float:
+def wrong(
+    look_up: LookUp,
+    room: float,
+    given: float,
+    tries_log2: int = 0,
+    *,
+    switch_variance: float = DEALT_VARIANCE,
+    centred: bool = False,
+) -> float:
     """Returns the probability of a wrong look-up on an input of the noise ``given``, the worst of 2^tries_log2 to its sender."""
-    noise = look_up_noise(look_up, switch_variance)
+    noise = look_up_noise(look_up, switch_variance, centred=centred)
     if tries_log2 == 0:
         return 2 * _tail(room / math.hypot(noise.total, given))
     reached = -NormalDist().inv_cdf(2.0 ** -(tries_log2 + 1))

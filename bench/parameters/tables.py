@@ -37,7 +37,7 @@ def look_ups() -> str:
         "top, 3 marks": lambda size: CircuitSpec("default", "top", size, 3),
         "top, all that fit": lambda size: CircuitSpec("default", "top", size, size),
     }
-    rows = [[name, *(str(lookups(spec(size), "flooded")) for size in SIZES)] for name, spec in circuits.items()]
+    rows = [[name, *(str(lookups(spec(size), "flooded", 2)) for size in SIZES)] for name, spec in circuits.items()]
     return _table(["ordinary look-ups for so many places", *map(str, SIZES)], rows)
 
 
@@ -57,7 +57,7 @@ def key_sets() -> str:
 
 def noises() -> str:
     stated = keys.stated(132)
-    key, own = noise.public_key(stated), noise.look_up_noise(stated.ordinary)
+    key, own = noise.public_key(stated), noise.look_up_noise(stated.ordinary, centred=True)
     rows = [
         ["a fresh ciphertext: e r + e2 - e1 s with ternary r", _power(key.noise_deviation * noise.TORUS)],
         ["a table off the wire: that, and its rounding to 32 bits, times s", _power(noise.table_noise(key))],
@@ -74,12 +74,13 @@ def noises() -> str:
 
 def failures() -> str:
     rows = []
-    for security in LEVELS:
+    security: SecurityBits
+    for epoch, security, centred in (("centred", 132, True), ("revision 1", 132, False), ("128 bits", 128, False)):
         stated = keys.stated(security)
         key = noise.public_key(stated)
         for name, given in (("honest pads", product.noise_deviation(key)), ("the noisiest pads", noise.noisiest_product(key))):
-            chances = [noise.wrong(stated.ordinary, noise.LEVEL_ROOM, given, tries) for tries in TRIES_LOG2]
-            rows.append([f"{security} bits, {name}", *(_once_in(chance) for chance in chances)])
+            chances = [noise.wrong(stated.ordinary, noise.LEVEL_ROOM, given, tries, centred=centred) for tries in TRIES_LOG2]
+            rows.append([f"{epoch}, {name}", *(_once_in(chance) for chance in chances)])
     return _table(["a look-up is wrong once in", "no search", *(f"2^{tries} tries" for tries in TRIES_LOG2[1:])], rows)
 
 
@@ -98,12 +99,19 @@ def budgets() -> str:
                 f"{flooding.averaging(*committee):.1f}",
                 f"{flooding.flooding_bits('flooded', *committee)}",
                 " / ".join(f"{allowed('flooded', *committee, size):,}" for size in (8, 16, 64)),
-                _power(flooding.key_found("flooded", *committee, opened)),
+                " / ".join(_power(flooding.key_found("flooded", *committee, opened, revision)) for revision in (2, 1)),
                 f"{allowed('flooded', *committee, 16, sealed=False):,}",
                 f"{allowed('plain', *committee, 16):,}",
             ]
         )
-    head = ["t of n", "one flood", "averaging", "`floodingBits`", "`maxDecryptions` for 8 / 16 / 64 places", "key found"]
+    head = [
+        "t of n",
+        "one flood",
+        "averaging",
+        "`floodingBits`",
+        "`maxDecryptions` for 8 / 16 / 64 places",
+        "key found, revision 2 / 1",
+    ]
     return _table([*head, "16 places, with orders", "16 places, `plain`"], rows)
 
 

@@ -117,7 +117,7 @@ class FakeEvaluator:
 
     ``circuits`` by name; a number stands for the circuit of the profile ``default`` that chooses among so many. Errors put into
     ``faults`` are raised by the next calls, one each; with ``other_class`` the result differs bit by bit but means the same, as
-    that of another determinism class does.
+    that of a faulty machine does.
     """
 
     def __init__(
@@ -146,6 +146,9 @@ class FakeEvaluator:
 
     def wake(self) -> None:
         self.wakes += 1
+
+    async def evaluate_for_audit(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
+        return await self.evaluate(circuit, demand, telemetry)
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
         self._fail()

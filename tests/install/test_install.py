@@ -15,7 +15,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PYTHONS = ("3.11", "3.12", "3.13")
-NODE_MB, MEMBER_MB = 400, 1100
+NODE_MB, MEMBER_MB = 420, 520
 """At most, without and with what evaluates."""
 COMPILED = {"fastecdsa"}
 """The one dependency for which the manual asks for a compiler."""
@@ -29,6 +29,22 @@ NEED_THE_EVALUATOR = (
 )
 """Unit tests that evaluate or deal keys."""
 TOOLS = ("hatchling", "hypothesis", "looptime", "pytest", "pytest-asyncio", "pytest-timeout")
+
+DEAL_AND_EVALUATE = """
+import asyncio
+from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.fhe.keys.ceremony import hold_ceremony
+from veil.identity import Identity
+
+async def main():
+    dealt = await hold_ceremony(1, [Identity.generate().peer_id], threshold=1, parameters="flooded")
+    evaluator = ChildEvaluator(dealt.material)
+    await evaluator.start()
+    print(evaluator.engine)
+    await evaluator.close()
+
+asyncio.run(main())
+"""
 
 pytestmark = pytest.mark.timeout(1800)
 
@@ -88,16 +104,9 @@ def test_a_node_and_then_a_member_of_a_committee(version: str, wheel: Path, tmp_
     environment = Environment(interpreter(version), tmp_path / f"python{version}")
     environment.timed("a node", NODE_MB, "pip", "install", "--no-cache-dir", wheel)
     environment.run("veil", "apply", "--dry-run=client", "-f", "manifests/hello.yaml")
-    if version == PYTHONS[-1]:  # Concrete is not there for it
-        assert "Python 3.12 or 3.11" in environment.run("veil", "evaluator", "install", code=2)
-        return
     environment.timed("a member, with the evaluator,", MEMBER_MB, "veil", "evaluator", "install")
-    evaluate = (
-        "import asyncio; from veil.fhe.evaluation.probe import reachable_classes; "
-        "print(asyncio.run(reachable_classes('plain')).classes)"
-    )
-    assert environment.run("python", "-c", evaluate)
-    assert not list(environment.directory.glob("lib/*/site-packages/torch"))
+    assert environment.run("python", "-c", DEAL_AND_EVALUATE).strip().endswith("evaluates, and Concrete checks it")
+    assert not list(environment.directory.glob("lib/*/site-packages/concrete*"))
 
 
 def test_from_a_git_url(tmp_path: Path) -> None:

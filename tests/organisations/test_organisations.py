@@ -163,7 +163,7 @@ class Story(Organisations):
             file.unlink()
         await asyncio.gather(*(one.follow(CEREMONY, "2. Collect", timeout_s=600) for one in members))
         await put_together(members)
-        self.say("the members' classes are there")
+        self.say("the members' entries are there")
 
     async def runs_on(self, *where: Operator) -> None:
         """One replica on each of these machines, and none elsewhere."""

@@ -6,7 +6,6 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from email import message_from_bytes
-from importlib import metadata
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -14,9 +13,11 @@ import pytest
 from hatchling.builders.wheel import WheelBuilder
 
 from veil import __version__
-from veil.cli.nodes.evaluator import installing
+from veil.cli.main import run
 from veil.errors import ConfigInvalid
 from veil.fhe.evaluation import installed
+from veil.fhe.evaluation.concrete_wheel import fetching
+from veil.fhe.kernel import build, instruction_sets
 
 ROOT = Path(__file__).parents[2]
 
@@ -26,11 +27,6 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ZipFile]:
     (built,) = WheelBuilder(str(ROOT)).build(directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"])
     with ZipFile(built) as content:
         yield content
-
-
-def pins(path: Path) -> set[str]:
-    """Each with its hashes."""
-    return set(re.split(r"\n(?=\S)", path.read_text().strip()))
 
 
 def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
@@ -43,7 +39,8 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
         here = [path.relative_to(ROOT / folder) for path in (ROOT / folder).rglob("*") if path.is_file()]
         assert len(here) >= 3
         assert {f"{inside}/{path}" for path in here} <= names
-    assert {"veil/fhe/evaluation/evaluator.txt", "veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
+    assert {"veil/fhe/evaluation/concrete.txt", "veil/fhe/kernel/roots.txt", "veil/fhe/kernel/lanes.h"} <= names
+    assert {"veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-containers.service" in names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-node.service" in names
     assert f"veil-{__version__}.data/data/share/veil/veil-container.apparmor" in names, "the unit loads it"
@@ -55,9 +52,7 @@ def test_it_asks_for_nothing_that_only_a_committee_needs(wheel: ZipFile) -> None
     asked = message_from_bytes(wheel.read(name))
     assert asked["Requires-Python"] == "<3.14,>=3.11"
     needed = {re.split(r"[^\w-]", line)[0] for line in asked.get_all("Requires-Dist", []) if "extra ==" not in line}
-    only = {re.split("==", pin)[0] for pin in pins(installed.PACKAGES)} - {"numpy"}
-    assert {"concrete-python", "scipy", "z3-solver"} <= only
-    assert needed & (only | {"torch"}) == set()
+    assert needed & {"concrete-python", "scipy", "z3-solver", "torch"} == set()
 
 
 def test_its_manifests_and_plans_are_found_from_anywhere(wheel: ZipFile, tmp_path: Path) -> None:
@@ -74,38 +69,50 @@ def test_its_manifests_and_plans_are_found_from_anywhere(wheel: ZipFile, tmp_pat
     assert (lines[0], lines[-1]) == ("site 3 3 5", "0")
 
 
-def test_the_evaluator_is_pinned_as_it_is_tested() -> None:
-    assert pins(installed.PACKAGES) <= pins(ROOT / "requirements.txt")
-    assert "torch" not in installed.PACKAGES.read_text()
+def test_concrete_is_pinned_as_it_is_tested() -> None:
+    pinned = re.findall(r"concrete-python==\S+|--hash=\S+", installed.CONCRETE_PACKAGE.read_text())
+    assert len(pinned) > 1
+    assert set(pinned) <= set((ROOT / "requirements.txt").read_text().split())
+    assert installed.concrete_home().name == pinned[0].replace("-python==", "-")
 
 
-def test_it_is_installed_without_what_its_packages_ask_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert installing("/env/bin/python", has_pip=True) == [
-        *("/env/bin/python", "-m", "pip", "install", "--no-deps", "--require-hashes", "-r"),
-        str(installed.PACKAGES),
-    ]
-    monkeypatch.setattr("veil.cli.nodes.evaluator.shutil.which", lambda name: f"/bin/{name}")
-    assert installing("/env/bin/python", has_pip=False)[:5] == [
-        "/bin/uv",
-        "pip",
-        "install",
-        "--python",
-        "/env/bin/python",
-    ]
-    monkeypatch.setattr("veil.cli.nodes.evaluator.shutil.which", lambda name: None)
+def test_it_is_fetched_without_what_it_asks_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    command = fetching("/env/bin/python", Path("/scratch"), has_pip=True)
+    assert command[:4] == ["/env/bin/python", "-m", "pip", "install"]
+    assert command[-4:] == ["--no-deps", "--require-hashes", "-r", str(installed.CONCRETE_PACKAGE)]
+    monkeypatch.setattr("shutil.which", lambda name: f"/bin/{name}")
+    assert fetching("/env/bin/python", Path("/scratch"), has_pip=False)[:3] == ["/bin/uv", "pip", "install"]
+    monkeypatch.setattr("shutil.which", lambda name: None)
     with pytest.raises(ConfigInvalid, match="neither pip"):
-        installing("/env/bin/python", has_pip=False)
-    with pytest.raises(installed.EvaluatorMissing, match=r"not available for Python 3\.13"):
-        installed.check_python((3, 13))
+        fetching("/env/bin/python", Path("/scratch"), has_pip=False)
 
 
 def test_what_is_missing_is_named_with_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    def version(name: str) -> str:
-        raise metadata.PackageNotFoundError(name)
-
-    monkeypatch.setattr(installed.metadata, "version", version)
-    with pytest.raises(installed.EvaluatorMissing, match=r"concrete-python 2\.11\.0, pycapnp") as caught:
+    monkeypatch.setattr(build, "fastest_compiled", lambda: None)
+    installed.check()
+    assert installed.missing() == "the compiled kernel"
+    monkeypatch.setattr(installed, "concrete_library", lambda: None)
+    with pytest.raises(installed.EvaluatorMissing, match="Concrete's library and the compiled kernel") as caught:
         installed.check()
     assert caught.value.hint == "install it with `veil evaluator install`"
-    monkeypatch.setattr(installed.metadata, "version", lambda name: "2.10.0" if name == "concrete-python" else "2.2.4")
-    assert installed.missing() == "concrete-python 2.11.0"
+
+
+def test_arm64_needs_the_kernel_alone_and_cannot_deal_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    monkeypatch.setattr(instruction_sets, "of_processor", lambda: [instruction_sets.NEON])
+    monkeypatch.setattr(build, "fastest_compiled", lambda: None)
+    with pytest.raises(installed.EvaluatorMissing, match=r"here: the compiled kernel$"):
+        installed.check()
+    monkeypatch.setattr(build, "fastest_compiled", lambda: instruction_sets.NEON)
+    installed.check()
+    with pytest.raises(installed.EvaluatorMissing, match="a single dealer needs Concrete"):
+        installed.check_concrete("a single dealer")
+
+
+@pytest.mark.parametrize(("has_concrete", "code", "words"), [(True, 0, "Concrete evaluates alone"), (False, 2, "gcc is missing")])
+def test_without_gcc_only_concrete_can_evaluate(monkeypatch, capsys, has_concrete: bool, code: int, words: str) -> None:
+    monkeypatch.setattr(build, "fastest_compiled", lambda: None)
+    monkeypatch.setattr(build, "compiler", list)
+    monkeypatch.setattr(installed, "concrete_exists", lambda: has_concrete)
+    assert run(["evaluator", "install"]) == code
+    assert words in capsys.readouterr().err

@@ -108,7 +108,9 @@ def evaluate_thin(material: Any) -> None:
         return kept
 
     whole, expansion.keyswitch_key = expansion.keyswitch_key, thin
-    circuits, pins_itself = EpochCircuits(material), bool(inspect.signature(fourier_plan.pinned).parameters)
+    has_engines = "engines" in inspect.signature(EpochCircuits).parameters
+    circuits = EpochCircuits(material, *([module("fhe.evaluation.engines").load_engines()] if has_engines else []))
+    pins_itself = bool(inspect.signature(fourier_plan.pinned).parameters)
     with contextlib.nullcontext() if pins_itself else fourier_plan.pinned():
         for question in questions(material):
             print(question[0], hashlib.sha256(circuits.evaluate(*question)[0]).hexdigest())

@@ -1,8 +1,4 @@
-"""Reads a committee file, which names the holders of key shares, and checks that their evaluators can agree bit for bit.
-
-Each member's entry is a report that its own node signed. A ceremony is refused before it begins when too few members share a
-determinism class, because members of different classes can never check each other's evaluations.
-"""
+"""Reads a committee file, which names the holders of key shares. Each member's entry is a report that its own node signed."""
 
 import base64
 import binascii
@@ -14,18 +10,29 @@ from msgspec.structs import asdict
 from nacl.exceptions import CryptoError
 from nacl.public import PublicKey, SealedBox
 
-from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid, Untrusted
-from veil.fhe.evaluation.probe import Reachable
+from veil.errors import ConfigInvalid, ManifestInvalid, Untrusted
+from veil.fhe.circuits.spec import Parameters
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.manifest.parse import load
 from veil.manifest.validation.validate import validate
 from veil.manifest.values.located import Located
-from veil.types import ClusterId, Digest, Epoch, PeerId
+from veil.types import ClusterId, Epoch, PeerId
 from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.nodes import ClassReport, SealingReport
 from veil.wire.signed import Signed, sign, verify_signature
 
 _HINT = "each member's entry is what `veil key classes` prints on its machine"
+
+PROBE_INPUTS: dict[Parameters, bytes] = {
+    "plain": bytes.fromhex("caa7d8ad68d6fe638a6a788f02aecdd9c249d0f2b574dba265d5a57ea47b7329"),
+    "flooded": bytes.fromhex("a8ef753dc70193ee96b758c0e7969ada4124cec4cb7dc06f377ceabe247bafcc"),
+}
+PROBE_RESULTS: dict[Parameters, bytes] = {
+    "plain": bytes.fromhex("538a8c3f3a875df24ba74126a50efac334e883f248cfd2f752f0753a99982d29"),
+    "flooded": bytes.fromhex("f9536e7466d0d51f765ca6fc0d00913c3ffe50f974832ca7b9c6e7c893b1b41f"),
+}
+"""A report names a few fixed look-ups, and their result, by these digests. Releases before 0.9.0 compute and compare them. This
+one has the same result on every machine (tests/integration/fhe/kernel/probe.py)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +49,11 @@ class Committee:
         """The sealing keys of those members whose entry has one for ``epoch``."""
         sealing = (report for report in self.reports if isinstance(report, SealingReport))
         return {PeerId(report.peer): report.sealing_key for report in sealing if report.epoch == epoch}
+
+    @property
+    def abstaining(self) -> tuple[PeerId, ...]:
+        """The members whose release, one before 0.9.0, computes other bytes under their C library."""
+        return tuple(PeerId(report.peer) for report in self.reports if PROBE_RESULTS[report.parameters] not in report.classes)
 
     def without_key(self, epoch: Epoch) -> tuple[PeerId, ...]:
         """The members whose entry is from a release before 0.7.0, or was made for another epoch."""
@@ -65,12 +77,16 @@ def how_to_get_keys(epoch: Epoch) -> str:
     return f"have these members run `veil key classes --epoch {epoch}` with Veil 0.7.0 or later, and replace their entries"
 
 
-def sign_report(identity: Identity, cluster: ClusterId, found: Reachable, sealing: tuple[Epoch, bytes] | None = None) -> str:
+def sign_report(
+    identity: Identity, cluster: ClusterId, parameters: Parameters, sealing: tuple[Epoch, bytes] | None = None
+) -> str:
     """This node's own report, as it stands in a committee file.
 
     ``sealing`` is an epoch and the one-time key for it. Without it the report has the form that releases before 0.7.0 read.
     """
-    report = ClassReport(peer=identity.peer_id, parameters=found.parameters, inputs=found.inputs, classes=found.classes)
+    report = ClassReport(
+        peer=identity.peer_id, parameters=parameters, inputs=PROBE_INPUTS[parameters], classes=(PROBE_RESULTS[parameters],)
+    )
     if sealing is not None:
         report = SealingReport(**asdict(report), epoch=sealing[0], sealing_key=sealing[1])
     return base64.b64encode(encode(sign(identity, cluster, report))).decode()
@@ -141,55 +157,10 @@ def read_report(text: str, cluster: ClusterId, peer: PeerId) -> ClassReport:
     return report
 
 
-@dataclass(frozen=True, slots=True)
-class Agreement:
-    """The class in which the epoch's known answer will be made, and the members (peers) that do not reach it."""
-
-    known: Digest
-    abstaining: tuple[PeerId, ...]
-
-
-def agree(committee: Committee, dealer: Reachable, *, needed: int) -> Agreement:
-    """The class that the dealer's machine and at least ``needed`` members reach.
-
-    Raises ConfigInvalid when reports cannot be compared or no class is strong enough, FheUnavailable when the dealer's own
-    class is not certain.
-    """
-    for report in committee.reports:
-        named = peer_id_text(PeerId(report.peer))
-        if report.parameters != dealer.parameters:
-            raise ConfigInvalid(
-                f"the report of {named} is for the parameter set {report.parameters}, the ceremony for {dealer.parameters}",
-                hint=f"run `veil key classes --parameters {dealer.parameters}` on that machine",
-            )
-        if report.inputs != dealer.inputs:
-            raise ConfigInvalid(
-                f"the report of {named} comes from another probe than this machine's",
-                hint="install the same release of veil on all members and here, then run `veil key classes` again",
-            )
-    if len(dealer.classes) != 1:
-        raise FheUnavailable(
-            "evaluators on this machine are in one of several determinism classes by chance",
-            hint="hold the ceremony on an x86-64 Linux machine with veil's pinned dependencies, like the members'",
-        )
-    (known,) = dealer.classes
-    reached = {peer: set(report.classes) for peer, report in zip(committee.peers, committee.reports, strict=True)}
-    strength = {one: sum(one in classes for classes in reached.values()) for one in set().union(*reached.values())}
-    best = max(strength, key=lambda one: (strength[one], one == known))
-    if strength[best] < needed:
-        listed = "; ".join(f"{peer_id_text(peer)} {_short(classes)}" for peer, classes in reached.items())
+def check_enough_agree(committee: Committee, threshold: int) -> None:
+    """Raises ConfigInvalid if too few members would evaluate to check a decision."""
+    if len(committee.peers) - len(committee.abstaining) < min(threshold + 1, len(committee.peers)):
         raise ConfigInvalid(
-            f"at most {strength[best]} members share a determinism class, {needed} must: {listed}",
-            hint="choose members with the same kind of processor, or name more of them",
+            f"too few members could evaluate: {', '.join(map(peer_id_text, committee.abstaining))} compute other bytes",
+            hint="update Veil there, run `veil key classes` again, and replace their entries",
         )
-    if strength.get(known, 0) < needed:
-        raise ConfigInvalid(
-            f"{strength[best]} members share a determinism class that this machine is not in, so it cannot compute their "
-            "known answer",
-            hint="hold the ceremony on a machine like the members'",
-        )
-    return Agreement(known, tuple(peer for peer, classes in reached.items() if known not in classes))
-
-
-def _short(classes: Collection[bytes]) -> str:
-    return "/".join(sorted(one.hex()[:8] for one in classes))

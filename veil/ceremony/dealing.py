@@ -5,12 +5,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from veil.ceremony.committee import Committee, agree
+from veil.ceremony.committee import Committee, check_enough_agree
 from veil.ceremony.epoch_files import check_empty, save_epoch
 from veil.ceremony.keyplan import KeyPlan
 from veil.ceremony.publication import publication
 from veil.errors import ConfigInvalid
-from veil.fhe.evaluation.probe import Reachable
 from veil.fhe.keys.ceremony import hold_ceremony
 from veil.store.projection import Projection
 from veil.types import Digest, Epoch, PeerId
@@ -31,7 +30,7 @@ class Dealt:
     epoch: KeyEpoch
     digest: Digest
     abstaining: tuple[PeerId, ...]
-    """Members whose evaluators do not reach the epoch's determinism class: they can decrypt nothing."""
+    """Members that can decrypt nothing until they are updated (:attr:`Committee.abstaining`)."""
     size_bytes: int
     without_key: tuple[PeerId, ...] = ()
     """Members whose share is sealed to their identity key, because their entry has no one-time key for the epoch."""
@@ -47,16 +46,14 @@ def next_number(projection: Projection, wanted: int | None) -> Epoch:
     return Epoch(wanted if wanted is not None else last + 1)
 
 
-async def hold(
-    plan: KeyPlan, committee: Committee, number: Epoch, *, dealer: Reachable, directory: Path, progress: Progress
-) -> Dealt:
+async def hold(plan: KeyPlan, committee: Committee, number: Epoch, *, directory: Path, progress: Progress) -> Dealt:
     """Check the committee, deal, seal, write. Nothing is written unless all of it worked.
 
     Raises ConfigInvalid for what the plan or the committee cannot be, FheUnavailable, DeadlineExceeded.
     """
     plan = plan.for_committee(len(committee.peers))
     check_empty(directory)
-    agreement = agree(committee, dealer, needed=min(plan.threshold + 1, len(committee.peers)))
+    check_enough_agree(committee, plan.threshold)
     with progress.step(f"epoch {number}: keys generated, shares dealt, the secret destroyed"):
         result = await hold_ceremony(
             number,
@@ -70,4 +67,4 @@ async def hold(
     with progress.step(f"shares sealed to {len(committee.peers)} members, everything written to {directory}"):
         epoch, blobs = publication(result, committee.peers, mode=plan.mode)
         save_epoch(directory, epoch, blobs)
-    return Dealt(epoch, digest(epoch), agreement.abstaining, sum(map(len, blobs.values())), committee.without_key(number))
+    return Dealt(epoch, digest(epoch), committee.abstaining, sum(map(len, blobs.values())), committee.without_key(number))

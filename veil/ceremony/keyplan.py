@@ -13,6 +13,7 @@ from veil.fhe.keys.ceremony_plan import make_plan
 from veil.kube_rules.quantity import parse_bytes, parse_count, parse_cpu
 from veil.manifest.parse import load
 from veil.manifest.validation.validate import default, validate
+from veil.wire.compatibility import CENTRED_EPOCHS, Release
 
 Mode = Literal["threshold", "designated"]
 
@@ -57,6 +58,10 @@ class KeyPlan:
         """
         return epoch_circuits(self.profiles, self.candidates, sealed=self.seals_marks)
 
+    def for_cluster(self, least_version: Release) -> "KeyPlan":
+        """Returns the same plan in the latest revision that a cluster with this least version reads."""
+        return replace(self, sizes=revised(self.sizes, least_version)) if self.seals_marks else self
+
     def for_committee(self, members: int) -> "KeyPlan":
         """The same for exactly ``members``. Raises ConfigInvalid for a number that is not the plan's, or is impossible."""
         if self.members not in (None, members):
@@ -77,6 +82,11 @@ class KeyPlan:
                 hint="name one more member, or lower the threshold as long as it is more than half",
             )
         return replace(self, members=members)
+
+
+def revised(sizes: Encoding, least_version: Release) -> Encoding:
+    """Returns ``sizes`` in the latest revision that a cluster with this least version reads."""
+    return msgspec.structs.replace(sizes, revision=2 if CENTRED_EPOCHS.is_in(least_version) else 1)
 
 
 def read_plan(path: Path) -> KeyPlan:

@@ -15,6 +15,7 @@ from veil.mesh.blobs import BlobStore
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import digest
 from veil.wire.nodes import KeyEpoch
+from veil.wire.policy import NEW_CLUSTER
 
 FIRST_EPOCH = Epoch(1)
 COMMITTEE_MAX = 5
@@ -45,7 +46,7 @@ def plan_for(nodes: int, parameters: Parameters = "plain") -> KeyPlan:
 
 async def run_dev_ceremony(directories: Mapping[PeerId, Path], plan: KeyPlan | None = None) -> DevEpoch:
     """Deals keys to the first nodes. Each of them gets a one-time key in its directory, as from `veil key classes`."""
-    plan = plan or plan_for(len(directories))
+    plan = (plan or plan_for(len(directories))).for_cluster(NEW_CLUSTER.least_version)
     committee = list(directories)[: plan.members]
     result = await hold_ceremony(
         FIRST_EPOCH,

@@ -67,6 +67,10 @@ MEMORY_A_CORE = 4 * GIB
 CELLED = 2
 """This many resources, the first ones, have cells."""
 
+Revision = Literal[1, 2]
+"""Says how members evaluate and decrypt. In revision 2 they centre a look-up's roundings, leave out the look-ups that a wide one
+makes needless, and hide partials by wider carries. Nodes before 0.9.0 refuse it."""
+
 Name = Literal["cpu_milli", "memory_bytes", "disk_bytes", "gpu_count"]
 Size = Annotated[int, msgspec.Meta(ge=0, lt=1 << 60)]
 Sizes = Annotated[tuple[Size, ...], msgspec.Meta(min_length=2, max_length=FINER_SHIFT)]
@@ -109,6 +113,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     inputs: Literal["as-sent", "rerandomised"] = "as-sent"
     """``rerandomised``: evaluators add an encryption of nothing to each input of a circuit, so that no sender can choose the
     errors of look-ups (:mod:`veil.fhe.evaluation.inputs`). That changes the bytes of results, so all evaluators must agree."""
+    revision: Revision = 1
 
     @cached_property
     def _sizes(self) -> list[npt.NDArray[np.int64]]:

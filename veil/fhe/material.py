@@ -26,7 +26,7 @@ class EpochMaterial:
     known_input: bytes
     """Holds a demand, and telemetry for each candidate of the first circuit, framed (:mod:`veil.fhe.frames`)."""
     classes: tuple[Digest, ...]
-    """The result of ``known_input`` has these digests in the determinism classes that evaluators may be in."""
+    """The result of ``known_input`` has this digest. The released form is a list, and has one entry."""
     flooding_bits: int
     max_decryptions: int
 

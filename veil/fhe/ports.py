@@ -6,7 +6,7 @@ A *vector* is the opaque ciphertext of one candidate's table, or of the slots th
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Literal, Protocol
 
 from veil.fhe.encoding import Table
 from veil.fhe.pads.batch import Made
@@ -94,11 +94,16 @@ class Encryptor(Protocol):
         ...
 
 
+EngineChoice = Literal["kernel", "concrete", "concrete-with-own-sines"]
+"""Says what computes look-ups. ``kernel`` means Concrete where nothing is compiled. The last is for an epoch that a release
+before 0.9.0 made under a C library with other sines than those that come with Veil."""
+
+
 class Evaluator(Protocol):
     """Evaluates registered circuits on ciphertexts; holds evaluation keys only. Raises FheUnavailable, CiphertextInvalid."""
 
     async def start(self) -> None:
-        """Returns once the evaluator's determinism class is one of the epoch's."""
+        """Returns once the evaluator has given the epoch's known answer."""
         ...
 
     async def close(self) -> None: ...
@@ -109,6 +114,10 @@ class Evaluator(Protocol):
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
         """Evaluates a circuit on ``telemetry`` in the order of the candidates; None and missing ones are padded as infeasible."""
+        ...
+
+    async def evaluate_for_audit(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
+        """Evaluates with Concrete where that exists, so that an audit does not rest on the kernel that it checks."""
         ...
 
 

@@ -12,10 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import capnp as _pycapnp
-import numpy as np
-import numpy.typing as npt
-
-from veil.errors import CiphertextInvalid
 
 capnp: Any = _pycapnp
 """The module's names are made at run time, so no type checker sees them."""
@@ -58,15 +54,6 @@ def lwe(gate: dict[str, Any]) -> dict[str, Any]:
     """Returns what a gate says of its ciphertexts: encoding, encryption, shapes."""
     description: dict[str, Any] = gate["typeInfo"]["lweCiphertext"]
     return description
-
-
-def secret_key(keyset: bytes, key_id: int) -> npt.NDArray[np.int64]:
-    """Returns the bits of one secret key out of a serialised keyset. Only the ceremony holds such bytes."""
-    with schema().Keyset.from_bytes(keyset, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
-        for key in message.client.lweSecretKeys:
-            if key.info.id == key_id:
-                return np.frombuffer(b"".join(key.payload.data), dtype="<u8").astype(np.int64)
-    raise CiphertextInvalid(f"no secret key {key_id} in the keyset", hint="the circuits use another key layout")
 
 
 KEY_KINDS = ("lweBootstrapKeys", "lweKeyswitchKeys")

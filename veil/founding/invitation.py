@@ -60,7 +60,7 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
     ticket_key: Bytes32
     expiry_s: Annotated[int, Meta(ge=0, le=2**36)]
     processor: bytes = b""
-    """The mark of the inviter's determinism class, if the joiner will deal keys with it."""
+    """Only lines of releases before 0.9.0 have one, and it is not read."""
 
     @property
     def ticket(self) -> LocalSigner:

@@ -75,6 +75,7 @@ UPLINKS = ReleaseFeature((0, 8, 0))  # an Instance has an address in another net
 
 BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain bars an organisation from validating
 RARE_BLOCKS = ReleaseFeature((0, 9, 0))  # an idle members' chain rests for minutes
+CENTRED_EPOCHS = ReleaseFeature((0, 9, 0))  # key epochs of revision 2
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
 DISRUPTION_BUDGETS = ReleaseFeature((0, 9, 0))  # a node reads budgets, and gives draining nodes their turns
 OBJECT_UPDATES = ReleaseFeature((0, 9, 0))  # a changed ConfigMap or Secret reaches the nodes that hold its replicas

@@ -145,15 +145,14 @@ They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). A node r
 
 
 class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
-    """Says which determinism classes a machine's evaluators reach (:mod:`veil.fhe.evaluation.probe`).
+    """A node signs this to take a seat in a ceremony.
 
-    Its node signs it for a ceremony.
+    ``inputs`` and ``classes`` are constants, which releases before 0.9.0 compare (:mod:`veil.ceremony.committee`).
     """
 
     peer: Bytes32
     parameters: Literal["plain", "flooded"]
     inputs: Bytes32
-    """Digest of the probe's circuit, keys and ciphertexts: only classes of the same inputs can be compared."""
     classes: Annotated[tuple[Bytes32, ...], Meta(min_length=1, max_length=8)]
 
 
@@ -213,7 +212,7 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     encoding: Bytes32
     """Digest of the JSON text that says how figures become a table, or slots of one (:mod:`veil.fhe.encoding`)."""
     classes: Annotated[tuple[Bytes32, ...], Meta(max_length=8)]
-    """Known answers of the determinism classes that evaluators may be in (the digest of one evaluation's output)."""
+    """Has the digest of the known answer, which an evaluator has to give for ``known_input``."""
     known_input: Bytes32
     """Digest of the ciphertexts that the known answer is computed from."""
     max_decryptions: UInt

@@ -16,7 +16,7 @@ from tests.unit.ceremony.joint.world import (
     assert_forgotten,
     assert_names,
 )
-from veil.ceremony.committee import Committee
+from veil.ceremony.committee import PROBE_RESULTS, Committee
 from veil.ceremony.dealing import Dealt
 from veil.ceremony.epoch_files import load_epoch
 from veil.ceremony.joint.failures import DealerCheated
@@ -28,10 +28,8 @@ from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.decryption.keyshare import from_pieces
 from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.probe import Reachable
-from veil.fhe.joint.epoch import known_answer
 from veil.fhe.joint.run import DealerRun
-from veil.fhe.keys.known_answer import right_bits
+from veil.fhe.keys.known_answer import known_answer, right_bits
 from veil.types import Digest, Epoch, Secret
 from veil.wire.codec import decode
 from veil.wire.dealers import ShareBoxes, TwinKeyEpoch, check_dealers
@@ -39,8 +37,7 @@ from veil.wire.nodes import SealingReport
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(900)]
 
-CLASS = Digest(bytes(32))
-REACHABLE = Reachable(parameters="plain", inputs=CLASS, classes=(CLASS,), pinned=True)
+CLASS = PROBE_RESULTS["plain"]
 KEYS = [PrivateKey.generate() for _ in range(3)]
 COMMITTEE = Committee(
     tuple(
@@ -61,7 +58,7 @@ async def hold(table: DealersTable, *, runs: int | None = 2, members: int = 3) -
 
     async def command(dealer: SeatedDealer) -> Dealt:
         ACTING.set(dealer)
-        return await hold_jointly(request, dealer.site, reachable=REACHABLE, out=dealer.out)
+        return await hold_jointly(request, dealer.site, out=dealer.out)
 
     return list(await asyncio.gather(*map(command, table.dealers), return_exceptions=True))
 

@@ -15,7 +15,6 @@ from veil.ceremony.sealing_keys import SealingKeys
 from veil.ceremony.unattended import process
 from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
 from veil.errors import ChainUnavailable
-from veil.fhe.evaluation.probe import reachable_classes
 from veil.mesh.blobs import BlobStore
 from veil.node.renewal.plan import next_plan
 from veil.types import Digest, Epoch
@@ -58,7 +57,7 @@ def order(tmp_path: Path) -> DealerOrder:
 async def test_one_organisation_deals_alone_over_what_a_killed_dealer_left(order: DealerOrder, tmp_path: Path) -> None:
     (tmp_path / "out" / "blobs").mkdir(parents=True)
     keys, blobs = SealingKeys(tmp_path), BlobStore(tmp_path / "blobs")
-    report = sign_report(IDENTITIES["a"], CLUSTER, await reachable_classes("plain"), (Epoch(2), keys.make(Epoch(2))))
+    report = sign_report(IDENTITIES["a"], CLUSTER, "plain", (Epoch(2), keys.make(Epoch(2))))
     outcome = await process.deal_in_child(replace(order, reports=(report,)), ToyChain(), print)
     assert outcome.kind == "made", outcome
     epoch = decode_epoch(blobs.read(Digest(outcome.digest)))

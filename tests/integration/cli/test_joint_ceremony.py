@@ -58,7 +58,6 @@ async def test_the_work_begins_only_when_nothing_is_left_to_refuse(
 ) -> None:
     statuses = [{"peerID": place.peer, "version": "0.7.0"}, {"peerID": other, "version": "0.6.0"}]
     work = AsyncMock(side_effect=DealerCheated("bert cheated", [], hint=""))
-    monkeypatch.setattr(joint_ceremony, "reachable_classes", AsyncMock())
     monkeypatch.setattr(joint_ceremony, "hold_jointly", work)
     start = ("key", "ceremony", "--config", "small", "--committee", "none.yaml", "--dealer", other)
     command = (*start, "--dealer", place.peer, "--runs", "4", "--timeout", "2m")

@@ -15,23 +15,17 @@ from veil.ceremony.sealing_keys import SealingKeys
 from veil.chain.client import RegistryChain
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.registry import sealed_marks
-from veil.fhe.evaluation import probe
 from veil.identity import Identity, parse_peer_id, peer_id_text
-from veil.types import Digest, Epoch, Obj
+from veil.types import Epoch, Obj
 from veil.wire.codec import digest, encode
 from veil.wire.nodes import ClassReport, prove_possession
 
 pytestmark = pytest.mark.chain
 
-MACHINE = probe.Reachable(parameters="plain", inputs=Digest(b"i" * 32), classes=(Digest(b"c" * 32),), pinned=True)
 HEAD = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata: {name: test}\nspec:\n  members:\n"
 
 
-async def test_an_entry_has_a_key_for_the_next_epoch(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def reachable_classes(parameters: str) -> probe.Reachable:
-        return MACHINE
-
-    monkeypatch.setattr(probe, "reachable_classes", reachable_classes)
+async def test_an_entry_has_a_key_for_the_next_epoch(place: Place) -> None:
     async with place.chain_of_operator() as chain:
         cluster = chain.cluster
 

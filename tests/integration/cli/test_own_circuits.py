@@ -8,14 +8,12 @@ from tests.integration.cli.one_dealer import dealt
 from tests.integration.cli.registry_place import Place
 from veil.ceremony.committee import entry, sign_report
 from veil.cli.registry import sealed_marks
-from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity
-from veil.types import Digest, Obj
+from veil.types import Obj
 
 pytestmark = pytest.mark.chain
 
 HEAD = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata:\n  name: one\nspec:\n  members:\n"
-REACHABLE = Reachable(parameters="plain", inputs=Digest(bytes(32)), classes=(Digest(bytes(32)),), pinned=True)
 
 
 async def test_every_way_to_a_new_epoch_waits_for_its_committee(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -23,7 +21,7 @@ async def test_every_way_to_a_new_epoch_waits_for_its_committee(place: Place, mo
     await place.as_admin("node", "approve", place.peer)
     identity, committee = Identity.load(place.home / "peer.key"), place.root / "committee.yaml"
     async with place.chain_of_operator() as chain:
-        committee.write_text(HEAD + entry(identity.peer_id, sign_report(identity, chain.cluster, REACHABLE)))
+        committee.write_text(HEAD + entry(identity.peer_id, sign_report(identity, chain.cluster, "plain")))
     status, admin = {"peerID": place.peer, "version": "0.7.0"}, ("--keystore", str(place.admin))
     ceremony = ("key", "ceremony", "--mode", "designated", "--committee", str(committee), "--out", str(place.root))
     seated = dealt(place, 2, sealed=False, member=identity.peer_id)

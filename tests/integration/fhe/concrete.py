@@ -7,6 +7,6 @@ from veil.fhe.circuits.spec import Parameters
 
 
 def concrete_client(parameters: Parameters, security: keyset.SecurityBits) -> Any:
-    from veil.fhe.concrete_import import fhe
+    from bench.parameters.concrete_import import fhe
 
     return fhe.Client(fhe.ClientSpecs.deserialize(keyset.specification(parameters, security)))

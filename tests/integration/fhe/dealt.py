@@ -24,9 +24,9 @@ class Dealt:
 async def deal(
     epoch: Epoch, *, circuits: tuple[CircuitSpec, ...], members: int = 3, threshold: int = 2, parameters: str = "plain"
 ) -> Dealt:
-    """An epoch that ``threshold`` of ``members`` decrypt. With a ``top`` it re-randomises inputs, as real ones do."""
+    """An epoch that ``threshold`` of ``members`` decrypt. With a ``top`` it is of the kind that new clusters get."""
     seals_marks = any(spec.shape == "top" for spec in circuits)
-    encoding = structs.replace(default_encoding(), inputs="rerandomised") if seals_marks else None
+    encoding = structs.replace(default_encoding(), inputs="rerandomised", revision=2) if seals_marks else None
     identities = [Identity.generate() for _ in range(members)]
     peers = [identity.peer_id for identity in identities]
     result = await hold_ceremony(epoch, peers, threshold=threshold, circuits=circuits, parameters=parameters, encoding=encoding)

@@ -19,9 +19,10 @@ from veil.fhe.joint.layout import KeyLayout
 from veil.fhe.joint.parts import JointKeys, add_up
 from veil.fhe.joint.run import DealerRun, RunTerms, play
 from veil.fhe.keys.ceremony_plan import CeremonyPlan, make_plan
+from veil.fhe.keys.known_answer import known_answer
 from veil.types import Epoch, Secret
 
-RERANDOMISED = structs.replace(default_encoding(), inputs="rerandomised")
+RERANDOMISED = structs.replace(default_encoding(), inputs="rerandomised", revision=2)
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,7 @@ async def deal_jointly(
     sealing_keys = [PrivateKey.generate() for _ in range(plan.members)]
     keys, own = await asyncio.to_thread(one_run, terms_of(plan, dealers, sealing_keys))
     material = joint_epoch.material_of_keys(plan, encoding, keys, dealers)
-    known, result = await joint_epoch.known_answer(material)
+    known, result = await known_answer(material)
     assert joint_epoch.is_right(material, result, [joint_epoch.known_partial(share, result, dealers) for share in own])
     name, shares = PublicKey.from_bytes(keys.public_key).name, []
     for member, (key, boxes) in enumerate(zip(sealing_keys, keys.boxes, strict=True), 1):

@@ -199,15 +199,15 @@ async def test_waking_starts_no_child(world) -> None:
     await never_started.close()
 
 
-async def test_memory_time_and_class_are_bounded(world) -> None:
+async def test_memory_and_time_are_bounded_and_another_known_answer_is_refused(world) -> None:
     material = world.ceremony.material
     small = ChildEvaluator(material, start_attempts=1, memory_limit_bytes=64 << 20)
     with pytest.raises(FheUnavailable, match="memory limit"):
         await small.start()
     await small.close()
 
-    foreign = ChildEvaluator(dataclasses.replace(material, classes=(b"\1" * 32,)), start_attempts=2)
-    with pytest.raises(ClassUnreachable, match="determinism class after 2 starts"):
+    foreign = ChildEvaluator(dataclasses.replace(material, classes=(b"\1" * 32,)))
+    with pytest.raises(ClassUnreachable, match="does not compute the known answer"):
         await foreign.start()
     assert foreign.child_pid is None
     await foreign.close()

@@ -47,7 +47,7 @@ def test_the_optimiser_accepts_the_largest_sum_and_refuses_a_noisier_one(securit
 
 @pytest.mark.parametrize("parameters", ["plain", "flooded"])
 def test_keys_are_written_as_concrete_writes_them(parameters: Parameters) -> None:
-    from veil.fhe.concrete_import import fhe
+    from bench.parameters.concrete_import import fhe
 
     client = concrete_client(parameters, 128)
     client.keygen()
@@ -65,7 +65,7 @@ def test_keys_are_written_as_concrete_writes_them(parameters: Parameters) -> Non
 
 
 def test_concrete_is_imported_without_torch() -> None:
-    from veil.fhe import concrete_import
+    from bench.parameters import concrete_import
 
     assert concrete_import.fhe.__name__ == "concrete.fhe"
     assert "torch" not in sys.modules

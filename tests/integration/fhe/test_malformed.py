@@ -20,8 +20,9 @@ from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.circuits.torus import Numbers
 from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, MESSAGE_BITS, SLOTS, VALUES
 from veil.fhe.encryption import ring, selection, vectors
+from veil.fhe.evaluation.engines import load_engines
+from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
 from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.evaluation.look_ups import EvaluationKeys
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600)]
 
@@ -169,7 +170,7 @@ async def test_a_circuit_whose_scores_are_not_closed_lets_out_what_no_honest_tab
     world, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The property can fail: with levels as scores, what is past the padding bit beats every honest candidate."""
-    keys = EvaluationKeys(world.ceremony.material.evaluation_keys, "plain")
+    keys = EvaluationKeys(world.ceremony.material.evaluation_keys, "plain", load_engines())
     slots = np.stack([vectors.encode(answers(4)) for _ in range(3)] + [table_of((VALUES + INFEASIBLE_LEVEL, 0))])
     level = selection.selector(world.key, world.raw_demand()).select(world.key.encrypt(slots))[0]
     beaten = []

@@ -20,11 +20,11 @@ from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.evaluation.probe import reachable_classes
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
 from veil.placement.rules.eligibility import choose_circuit
 from veil.types import ClusterId, Digest, Epoch, Figures, Secret
+from veil.wire.policy import NEW_CLUSTER
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -46,16 +46,16 @@ class Told:
 @pytest.mark.parametrize("designated", [False, True], ids=["threshold", "designated"])
 async def test_a_plan_becomes_an_epoch_that_decides(tmp_path: Path, designated: bool) -> None:
     plan = KeyPlan(threshold=1, mode="designated", parameters="plain", candidates=(4,)) if designated else read_plan(PLAN)
+    plan = plan.for_cluster(NEW_CLUSTER.least_version)
     assert plan.parameters == ("plain" if designated else "flooded")
-    dealer = await reachable_classes(plan.parameters)
     peers = [Identity.generate() for _ in range(1 if designated else 3)]
     committee_file = tmp_path / "committee.yaml"
     head = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata: {name: all}\nspec:\n  members:\n"
-    committee_file.write_text(head + "".join(entry(one.peer_id, sign_report(one, CLUSTER, dealer)) for one in peers))
+    committee_file.write_text(head + "".join(entry(one.peer_id, sign_report(one, CLUSTER, plan.parameters)) for one in peers))
     committee = read_committee(committee_file, CLUSTER, {one.peer_id for one in peers})
 
     told, directory = Told(), tmp_path / "epoch"
-    dealt = await hold(plan, committee, Epoch(7), dealer=dealer, directory=directory, progress=told)
+    dealt = await hold(plan, committee, Epoch(7), directory=directory, progress=told)
     assert (len(told.steps), dealt.abstaining, dealt.epoch.mode) == (2, (), plan.mode)
     epoch, store = load_epoch(directory)
     assert (epoch, epoch.epoch, epoch.threshold) == (dealt.epoch, 7, plan.threshold)
@@ -76,7 +76,9 @@ async def test_a_plan_becomes_an_epoch_that_decides(tmp_path: Path, designated: 
     finally:
         await evaluator.close()
     quorum = tuple(range(1, min(plan.threshold + 1, len(peers)) + 1))
-    partials = {member: ThresholdDecryptor(shares[member - 1]).partial(done.result, quorum) for member in quorum}
+    partials = {
+        member: ThresholdDecryptor(shares[member - 1], plan.encoding.revision).partial(done.result, quorum) for member in quorum
+    }
     opened = ThresholdCombiner(material.public_key, epoch.threshold).open(done.result, quorum, partials)
     assert opened.checked is (not designated)
     assert order_of(circuit.shape, opened.bits, 3) == [1, 2], "both that fit are marked, and the third is not"

@@ -2,15 +2,13 @@
 
 import base64
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from nacl.public import PrivateKey
 
-from veil.ceremony.committee import Committee, agree, entry, read_committee, sign_report
-from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid
-from veil.fhe.evaluation.probe import Reachable
+from veil.ceremony.committee import PROBE_INPUTS, PROBE_RESULTS, Committee, check_enough_agree, entry, read_committee, sign_report
+from veil.errors import ConfigInvalid, ManifestInvalid
 from veil.identity import Identity, peer_id_text
 from veil.types import ClusterId, Digest, Epoch
 from veil.wire.codec import encode
@@ -18,14 +16,18 @@ from veil.wire.nodes import CircuitInfo, ClassReport
 from veil.wire.signed import sign
 
 CLUSTER = ClusterId(b"c" * 32)
-COMMON, OTHER, THIRD = (Digest(bytes([number]) * 32) for number in (1, 2, 3))
-MACHINE = Reachable(parameters="plain", inputs=Digest(b"i" * 32), classes=(COMMON,), pinned=True)
+OTHER = Digest(b"o" * 32)
 HEAD = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata: {name: test}\nspec:\n  members:\n"
 
 
-def member(identity: Identity, *classes: Digest, cluster: ClusterId = CLUSTER) -> str:
-    found = replace(MACHINE, classes=classes or (COMMON,))
-    return entry(identity.peer_id, sign_report(identity, cluster, found))
+def member(identity: Identity, *, cluster: ClusterId = CLUSTER) -> str:
+    return entry(identity.peer_id, sign_report(identity, cluster, "plain"))
+
+
+def older_member(identity: Identity, *classes: bytes) -> str:
+    """Returns the entry of a release that computes its result, with its C library's sines."""
+    report = ClassReport(peer=identity.peer_id, parameters="plain", inputs=PROBE_INPUTS["plain"], classes=classes)
+    return entry(identity.peer_id, base64.b64encode(encode(sign(identity, CLUSTER, report))).decode())
 
 
 @pytest.fixture
@@ -47,7 +49,7 @@ def test_members_come_in_the_order_of_the_file(peers: list[Identity], written: C
     order = [peers[2], peers[0], peers[1]]
     committee = written(*map(member, order))
     assert committee.peers == tuple(one.peer_id for one in order)
-    assert agree(committee, MACHINE, needed=3).known == COMMON
+    assert committee.abstaining == ()
 
 
 def test_every_wrong_entry_is_told_with_its_line(peers: list[Identity], written: Callable[..., Committee]) -> None:
@@ -85,7 +87,7 @@ def test_another_signed_message_is_no_report(peers: list[Identity], written: Cal
 
 
 def test_a_report_about_somebody_else_is_refused(peers: list[Identity], written: Callable[..., Committee]) -> None:
-    about = ClassReport(peer=peers[1].peer_id, parameters="plain", inputs=MACHINE.inputs, classes=(COMMON,))
+    about = ClassReport(peer=peers[1].peer_id, parameters="plain", inputs=OTHER, classes=(OTHER,))
     text = base64.b64encode(encode(sign(peers[0], CLUSTER, about))).decode()
     with pytest.raises(ManifestInvalid, match="another peer"):
         written(entry(peers[0].peer_id, text))
@@ -101,46 +103,19 @@ def test_unknown_fields_and_other_kinds_are_refused(tmp_path: Path, peers: list[
         read_committee(tmp_path / "none.yaml", CLUSTER, ())
 
 
-# classes
-
-
-def test_a_committee_without_enough_members_in_one_class_is_refused(
-    peers: list[Identity], written: Callable[..., Committee]
-) -> None:
-    committee = written(member(peers[0]), member(peers[1]), member(peers[2], OTHER))
-    assert agree(committee, MACHINE, needed=2).abstaining == (peers[2].peer_id,)
-    with pytest.raises(ConfigInvalid) as caught:
-        agree(committee, MACHINE, needed=3)
-    assert "at most 2 members share" in caught.value.message
-    assert all(peer_id_text(one.peer_id) in caught.value.message for one in peers[:3])
-
-
-def test_a_member_that_reaches_several_classes_counts_in_each(peers: list[Identity], written: Callable[..., Committee]) -> None:
-    committee = written(member(peers[0], OTHER, COMMON), member(peers[1]), member(peers[2], OTHER, THIRD))
-    assert agree(committee, MACHINE, needed=2).abstaining == (peers[2].peer_id,)
-
-
-def test_the_dealer_must_be_in_the_members_class(peers: list[Identity], written: Callable[..., Committee]) -> None:
-    committee = written(*(member(one, OTHER) for one in peers[:3]))
-    with pytest.raises(ConfigInvalid, match="this machine is not in"):
-        agree(committee, MACHINE, needed=3)
-    with pytest.raises(FheUnavailable, match="by chance"):
-        agree(committee, replace(MACHINE, classes=(COMMON, OTHER), pinned=False), needed=3)
-
-
-def test_reports_that_cannot_be_compared_are_refused(peers: list[Identity], written: Callable[..., Committee]) -> None:
-    committee = written(*map(member, peers[:3]))
-    with pytest.raises(ConfigInvalid, match="another probe"):
-        agree(committee, replace(MACHINE, inputs=Digest(b"j" * 32)), needed=3)
-    with pytest.raises(ConfigInvalid, match="parameter set"):
-        agree(committee, replace(MACHINE, parameters="flooded"), needed=3)
+def test_an_older_member_with_other_bytes_abstains(peers: list[Identity], written: Callable[..., Committee]) -> None:
+    committee = written(member(peers[0]), older_member(peers[1], OTHER, PROBE_RESULTS["plain"]), older_member(peers[2], OTHER))
+    assert committee.abstaining == (peers[2].peer_id,)
+    check_enough_agree(committee, threshold=1)
+    with pytest.raises(ConfigInvalid, match=f"{peer_id_text(peers[2].peer_id)} compute other bytes"):
+        check_enough_agree(committee, threshold=2)
 
 
 # one-time keys
 
 
 def sealing(identity: Identity, epoch: int, key: bytes) -> str:
-    return entry(identity.peer_id, sign_report(identity, CLUSTER, MACHINE, (Epoch(epoch), key)))
+    return entry(identity.peer_id, sign_report(identity, CLUSTER, "plain", (Epoch(epoch), key)))
 
 
 def test_one_time_keys_come_in_the_order_of_the_file(peers: list[Identity], written: Callable[..., Committee]) -> None:
@@ -162,7 +137,7 @@ def test_older_entries_and_those_of_another_epoch_have_no_key(peers: list[Identi
 
 def test_an_organiser_cannot_put_in_its_own_key(peers: list[Identity], written: Callable[..., Committee]) -> None:
     key, own = (bytes(PrivateKey.generate().public_key) for _ in range(2))
-    report = base64.b64decode(sign_report(peers[0], CLUSTER, MACHINE, (Epoch(1), key)))
+    report = base64.b64decode(sign_report(peers[0], CLUSTER, "plain", (Epoch(1), key)))
     with pytest.raises(ManifestInvalid, match="no valid signature"):
         written(entry(peers[0].peer_id, base64.b64encode(report.replace(key, own)).decode()))
 

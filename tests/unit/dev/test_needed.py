@@ -17,7 +17,7 @@ from veil.fhe.evaluation import installed
 def _has_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("available", "find_busybox", "find_anvil"):
         monkeypatch.setattr(needed, name, lambda: None)
-    monkeypatch.setattr(installed, "missing", lambda: "")
+    monkeypatch.setattr(installed, "lacks_concrete", lambda: False)
 
 
 def lacks_busybox() -> None:
@@ -38,12 +38,12 @@ def test_one_thing_is_said_as_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_several_are_named_together_each_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(needed, "available", lambda: "containerd needs root")
     monkeypatch.setattr(needed, "find_busybox", lacks_busybox)
-    monkeypatch.setattr(installed, "missing", lambda: "concrete-python 2.11.0")
+    monkeypatch.setattr(installed, "lacks_concrete", lambda: True)
     with pytest.raises(ConfigInvalid) as caught:
         needed.check_machine("containerd")
     said = caught.value.message
     places = [
-        said.index(text) for text in ("needs root", "run as root", "no busybox", "install busybox-static", "concrete-python")
+        said.index(text) for text in ("needs root", "run as root", "no busybox", "install busybox-static", "Concrete's library")
     ]
     assert places == sorted(places)
 

@@ -3,7 +3,6 @@
 import io
 import textwrap
 from pathlib import Path
-from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
@@ -43,15 +42,15 @@ def test_nothing_is_left(
     assert not any(tmp_path.iterdir())
 
 
-def test_a_line_is_pasted_in_pieces_and_another_processor_is_refused(
+def test_a_line_is_pasted_in_pieces_and_a_processor_without_avx2_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO(textwrap.fill(replace(LINE, processor=b"ours").text) + "\n"))
     monkeypatch.setattr("veil.cli.founding.questions.is_attended", lambda: True)
     monkeypatch.setattr("veil.cli.founding.machine.NewMachine._lacks", lambda self: ())
-    monkeypatch.setattr("veil.founding.processors.processor_mark", AsyncMock(return_value=b"else"))
-    assert run(["join", "--yes", "--no-systemd", "--share=50", "--address=192.0.2.1", f"--dir={tmp_path}"]) == 1
-    assert "rounds differently" in capsys.readouterr().err
+    monkeypatch.setattr("veil.fhe.kernel.instruction_sets.of_processor", list)
+    assert run(["join", "--yes", "--no-systemd", "--share=50", "--address=192.0.2.1", f"--dir={tmp_path}"]) == 2
+    assert "lacks AVX2" in capsys.readouterr().err
     assert not any(tmp_path.iterdir())
 
 

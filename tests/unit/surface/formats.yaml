@@ -117,7 +117,7 @@ key material:
   - { name: VLPB, version: 1, since: "8958412" }  # a batch of pads of earlier epochs, and its proof
   - { name: VLPB, version: 2, since: "8bb52f8" }  # a batch of pads and its proof
   - { name: VLSS, version: 1, since: "b7480d2" }  # shares of the key to a sealed part
-  - { name: tables, version: 4, since: "abd4dfd" }  # JSON with "design":"tables": sizes and levels
+  - { name: tables, version: 4, since: "abd4dfd" }  # JSON with "design":"tables": sizes and levels. From 0.9.0 on it can have "revision":2
 
 # CBOR arrays that begin with their tag. The number after the dot is the version. An extensible form has one map after its tag.
 messages:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil import __version__
-from veil.ceremony.committee import Committee, agree
+from veil.ceremony.committee import PROBE_RESULTS, Committee, check_enough_agree
 from veil.ceremony.dealing import Dealt
 from veil.ceremony.epoch_files import load_epoch
 from veil.ceremony.joint.files import unfinished_epoch, unfinished_terms
@@ -17,7 +17,6 @@ from veil.ceremony.joint.ports import DealerSite
 from veil.ceremony.keyplan import KeyPlan
 from veil.ceremony.publication import blobs_of
 from veil.errors import ConfigInvalid, LimitExceeded
-from veil.fhe.evaluation.probe import Reachable
 from veil.fhe.joint.epoch import decryptions_of
 from veil.fhe.keys.ceremony_plan import make_plan
 from veil.types import Epoch, PeerId, SystemRandom
@@ -59,18 +58,18 @@ def runs_of(request: JointRequest, directory: Path) -> int:
     )
 
 
-async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Reachable, out: Path) -> Dealt:
+async def hold_jointly(request: JointRequest, site: DealerSite, *, out: Path) -> Dealt:
     """Makes an epoch together with the other dealers, and writes it to ``out``. The same call goes on where the last one stopped.
 
-    ``reachable`` is this machine's determinism class. Raises ConfigInvalid and LimitExceeded for what cannot be asked, Conflict
-    while another call runs, the errors of :mod:`veil.ceremony.joint.failures`, and Unavailable for a part of this machine.
+    Raises ConfigInvalid and LimitExceeded for what cannot be asked, Conflict while another call runs,
+    the errors of :mod:`veil.ceremony.joint.failures`, and Unavailable for a part of this machine.
     """
     _check(request, site)
     committee, dealers = request.committee, len(request.dealers)
     plan = request.plan.for_committee(len(committee.peers))
     asked = make_plan(request.epoch, len(committee.peers), plan.threshold, plan.circuits, plan.parameters)
     decryptions_of(asked, dealers)
-    agreement = agree(committee, reachable, needed=min(plan.threshold + 1, len(committee.peers)))
+    check_enough_agree(committee, plan.threshold)
     sealing_keys = committee.sealing_keys(request.epoch)
     with own_files(site) as files:
         await prepare(site, files, request.dealers)
@@ -87,14 +86,14 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, reachable: Re
             encoding=sha256(plan.encoding.to_json()),
             committee=committee.peers,
             sealing_keys=sealing_keys,
-            determinism_class=agreement.known,
+            determinism_class=PROBE_RESULTS[plan.parameters],
             circuits=tuple((one.name, sha256(mathematics.terms.layout.client)) for one in asked.circuits),
         )
         task = DealerTask(terms=terms, committee=committee, names=request.dealers, mathematics=mathematics, out=out)
         epoch = await run_attempt(site, files, task, SystemRandom())
         _, store = load_epoch(out)
         size_bytes = sum(len(store.read(blob)) for blob in {*blobs_of(epoch), digest(epoch)})
-    return Dealt(epoch, digest(epoch), agreement.abstaining, size_bytes)
+    return Dealt(epoch, digest(epoch), committee.abstaining, size_bytes)
 
 
 def _check(request: JointRequest, site: DealerSite) -> None:

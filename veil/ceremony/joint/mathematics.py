@@ -15,6 +15,7 @@ from veil.fhe.joint.layout import KeyLayout
 from veil.fhe.joint.parts import add_up
 from veil.fhe.joint.run import DealerRun, RunTerms, check_message
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
+from veil.fhe.keys.known_answer import known_answer
 from veil.fhe.material import EpochMaterial
 
 
@@ -114,7 +115,7 @@ class JointMathematics:
             return epoch.material_of_keys(self.plan, self.encoding, keys, self.terms.dealers), keys.boxes
 
         material, boxes = await asyncio.to_thread(added)
-        known, result = await epoch.known_answer(material)
+        known, result = await known_answer(material)
         return KeysOnTrial(material=replace(material, classes=(known,)), boxes=boxes, result=result)
 
     def is_right(self, keys: KeysOnTrial, partials: Sequence[bytes]) -> bool:

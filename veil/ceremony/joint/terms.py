@@ -1,7 +1,7 @@
 """Says in words how two dealers' terms differ.
 
-The terms are Veil's version, the epoch, the dealers, the number of runs, the plan, the committee with its sealing keys, the
-determinism class, and the names of the circuits with the sizes of their keys.
+The terms are Veil's version, the epoch, the dealers, the number of runs, the plan, the committee with its sealing keys, and
+the names of the circuits with the sizes of their keys.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -47,11 +47,9 @@ def _differences(theirs: CeremonyTerms, ours: CeremonyTerms, names: DealerNames)
         other = [member for member, key in zip(ours.committee, ours.sealing_keys, strict=True) if key not in theirs.sealing_keys]
         yield f"a committee file with another entry of {listed(names, other) or 'a member'}"
     if theirs.encoding != ours.encoding:
-        yield "a plan with other sizes"
-    if theirs.determinism_class != ours.determinism_class:
-        yield f"a machine of the determinism class {theirs.determinism_class.hex()[:12]}, not {ours.determinism_class.hex()[:12]}"
+        yield "a plan with other sizes, or from before a change of the least version"
     named_there, named_here = ([name for name, _ in terms.circuits] for terms in (theirs, ours))
     if named_there != named_here:
         yield f"a plan with the circuits {', '.join(named_there)}, not {', '.join(named_here)}"
-    elif theirs.circuits != ours.circuits:
+    elif (theirs.circuits, theirs.determinism_class) != (ours.circuits, ours.determinism_class):
         yield "circuits for keys of other sizes, as with another parameter set or another build of Veil"

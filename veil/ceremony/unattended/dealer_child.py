@@ -30,7 +30,7 @@ from veil.ceremony.unattended.lines import (
     outcome_of,
 )
 from veil.errors import ChainUnavailable, VeilError
-from veil.fhe.evaluation.probe import reachable_classes
+from veil.fhe.evaluation import installed
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
 from veil.types import ClusterId, Epoch, PeerId
@@ -77,17 +77,17 @@ async def _deal(order: DealerOrder, node: NodePipes) -> Dealt:
     plan = key_plan(wanted)
     entries = zip(order.reports, wanted.committee, strict=True)
     committee = Committee(tuple(read_report(report, cluster, PeerId(peer)) for report, peer in entries))
-    reachable = await reachable_classes(plan.parameters)
+    installed.check()
     if len(wanted.dealers) == 1:
         shutil.rmtree(out, ignore_errors=True)  # no node has heard of what a killed dealer left
-        return await hold(plan, committee, Epoch(wanted.epoch), dealer=reachable, directory=out, progress=node)
+        return await hold(plan, committee, Epoch(wanted.epoch), directory=out, progress=node)
     dealers = dict(zip(map(PeerId, wanted.dealers), order.names, strict=True))
     runs = None if wanted.runs == TWIN_RUNS else wanted.runs
     request = JointRequest(plan=plan, committee=committee, epoch=Epoch(wanted.epoch), dealers=dealers, runs=runs)
     with closing(NodePost(directory, node.note)) as post:
         identity = Identity.load(directory / "peer.key")
         site = DealerSite(identity=identity, cluster=cluster, directory=directory / STATE, post=post, blocks=node, progress=node)
-        return await hold_jointly(request, site, reachable=reachable, out=out)
+        return await hold_jointly(request, site, out=out)
 
 
 def main() -> None:

@@ -221,10 +221,15 @@ def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
 
 def _evaluator() -> CheckResult:
     """Checks for the evaluator. Only members of a key committee need it, and their condition FheReady says if it is missing."""
-    missing = installed.missing()
-    if not missing:
-        return CheckResult("evaluator", Level.OK, "installed")
-    return CheckResult("evaluator", Level.OK, f"not installed: only members of a key committee need it (`{installed.INSTALL}`)")
+    try:
+        installed.check()
+    except installed.EvaluatorMissing as error:
+        return CheckResult("evaluator", Level.OK, f"{error.message}. Only members of a key committee need it: {error.hint}")
+    if installed.lacks_kernel():
+        return CheckResult(
+            "evaluator", Level.WARN, "the kernel is not compiled, so this node evaluates slowly", f"run `{installed.INSTALL}`"
+        )
+    return CheckResult("evaluator", Level.OK, "installed")
 
 
 def render_finding(programs: RenderPrograms) -> CheckResult:

@@ -68,9 +68,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import CORE_NAMESPACES
     from veil.founding.invitation import InvitationLine, keep_line, kept_lines
-    from veil.founding.processors import processor_mark
     from veil.identity import Identity
-    from veil.node.renewal.plan import DEALERS_WANTED
     from veil.services.encryption import certificate_of
     from veil.wire.codec import sha256
 
@@ -90,7 +88,6 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
                     raise Conflict(f"the invitation of {name} has been used, from {request.host}", hint=hint)
                 click.echo(f"{name} is invited already. For another line or expiry: veil invite {name} --revoke", err=True)
                 return await _with_checkpoint(line, cluster)
-        deals = kind == JoinKind.ORGANISATION and sum(not row.witness for row in await council.organisations()) < DEALERS_WANTED
         line = InvitationLine(
             charter=answers.charter,
             name=name,
@@ -103,7 +100,6 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int) -> "Invi
             certificate=sha256(certificate_of(Identity.load(directory / "peer.key"))),
             ticket_key=os.urandom(32),
             expiry_s=expiry_s,
-            processor=await processor_mark() if deals else b"",
         )
         keep_line(directory, line)
         await council.invite(name, line.kind, line.ticket.address, expiry_s)

@@ -4,7 +4,6 @@ import asyncio
 import os
 import shutil
 import socket
-import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
@@ -39,7 +38,6 @@ from veil.fhe.evaluation import installed
 from veil.founding import reception
 from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
 from veil.founding.invitation import CheckpointLine
-from veil.founding.processors import check_processor
 from veil.founding.services import DetachedServices, SystemdServices, has_systemd
 from veil.homes.automatic import AUTOMATIC, LABEL
 from veil.identity import Identity
@@ -100,9 +98,6 @@ class NewMachine:
         self._require("this machine has what a member needs", self._lacks())
         if self.kind is JoinKind.ORGANISATION and installed.missing():
             install_evaluator()
-        if self.answers.line and self.answers.line.processor and not self.answers.organisation:
-            with self.steps.step("this processor computes like the inviter's"):
-                await check_processor(self.answers.line.processor)
         if not self.answers.rpc and missing_programs():
             with self.steps.step("geth and CometBFT are installed"):
                 install_programs(self.steps.note)
@@ -165,7 +160,7 @@ class NewMachine:
         elif self.kind is not JoinKind.WITNESS:
             yield from (f"{one.said}: {one.todo}" for one in runtime_findings(settings) if one.level is Level.FAIL)
         if self.kind is JoinKind.ORGANISATION:
-            installed.check_python(sys.version_info[:2])
+            installed.check_processor()
             if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:
                 yield f"this machine has less than {MEMORY_MIN_GIB} GiB of memory, which making the keys needs"
 

@@ -1,8 +1,6 @@
 """Implements `veil evaluator`: what members of a key committee, and machines that make keys, need besides Veil."""
 
-import importlib.util
 import os
-import shutil
 import sys
 
 import click
@@ -10,9 +8,8 @@ import click
 from veil import subprocesses
 from veil.cli.groups import CommandGroup
 from veil.errors import ConfigInvalid, Unavailable
-from veil.fhe.evaluation import installed
 
-OPTIONS = ("--no-deps", "--require-hashes", "-r")
+NO_COMPILER = "install gcc (apt install gcc libc6-dev), and run `veil evaluator install`"
 
 
 @click.group(cls=CommandGroup)
@@ -20,12 +17,15 @@ def evaluator() -> None:
     """Install the evaluator. Members of a key committee need it, and so do machines that hold a key ceremony."""
 
 
-@evaluator.command(short_help="install the evaluator, Zama's Concrete")
+@evaluator.command(short_help="install Zama's Concrete and Veil's kernel")
 def install() -> None:
-    """Install the pinned version of Zama's Concrete beside Veil: 650 MB, without torch and CUDA.
+    """Install the library of Zama's Concrete beside Veil (90 MB, on x86-64), and compile Veil's faster kernel with gcc.
 
-    A running node starts to evaluate within five minutes.
+    Run it again after each update of Veil. A node without an evaluator starts to evaluate within five minutes, and others use a
+    new kernel from their next start.
     """
+    from veil.fhe.evaluation import installed
+
     if not installed.missing():
         click.echo("the evaluator is already installed", err=True)
         return
@@ -33,25 +33,38 @@ def install() -> None:
 
 
 def install_evaluator() -> None:
-    """Installs it, and prints the installer's words to standard error. Raises ConfigInvalid, Unavailable."""
-    installed.check_python(sys.version_info[:2])
-    command = installing(sys.executable, has_pip=importlib.util.find_spec("pip") is not None)
-    click.echo(f"$ {' '.join(command)}", err=True)
-    if subprocesses.run(command, env=os.environ, stdout=sys.__stderr__, check=False).returncode:
-        raise Unavailable("the installation failed: see the output above", hint="you can safely run the command again")
-    proof = [sys.executable, "-c", "import veil.fhe.evaluation.epoch_circuits, veil.fhe.concrete_import"]
+    """Installs what is missing, and says so on standard error. Raises ConfigInvalid, Unavailable."""
+    from veil.fhe.evaluation import concrete_wheel, installed
+
+    installed.check_processor()
+    try:
+        if installed.lacks_concrete():
+            click.echo("fetching Concrete's library", err=True)
+            concrete_wheel.unpack_concrete()
+        if installed.lacks_kernel():
+            _compile_kernel(is_optional=installed.concrete_exists())
+    except OSError as error:
+        raise ConfigInvalid(
+            f"the evaluator cannot be installed: {error}", hint="run this as the user who installed Veil"
+        ) from error
+    proof = [sys.executable, "-c", "from veil.fhe.evaluation.engines import load_engines; load_engines()"]
     if subprocesses.run(proof, env=os.environ, check=False).returncode:
-        raise Unavailable("the installed evaluator does not load: see the output above", hint="Concrete needs x86_64 Linux")
-    click.echo("the evaluator is installed; `veil key classes` tries it out", err=True)
+        folder = installed.concrete_home().parent
+        raise Unavailable(
+            "the evaluator does not load: see the output above", hint=f"remove its folders in {folder}, and try again"
+        )
+    click.echo("the evaluator is installed", err=True)
 
 
-def installing(python: str, *, has_pip: bool) -> list[str]:
-    """Returns the command that installs into the environment of ``python``. Raises ConfigInvalid where there can be none."""
-    if has_pip:
-        return [python, "-m", "pip", "install", *OPTIONS, str(installed.PACKAGES)]
-    if uv := shutil.which("uv"):
-        return [uv, "pip", "install", "--python", python, *OPTIONS, str(installed.PACKAGES)]
-    raise ConfigInvalid(
-        f"there is neither pip in the environment of {python} nor uv on the PATH",
-        hint=f"run `{python} -m ensurepip`, then this again",
-    )
+def _compile_kernel(*, is_optional: bool) -> None:
+    from veil.fhe.kernel import build
+
+    try:
+        if not (compiler := build.compiler()):
+            raise Unavailable("gcc is missing, and it compiles the kernel", hint=NO_COMPILER)
+        click.echo("compiling the kernel", err=True)
+        build.install(compiler)
+    except Unavailable as error:
+        if not is_optional:
+            raise
+        click.echo(f"warning: {error.message}. Concrete evaluates alone, in twice the time or more; {error.hint}", err=True)

@@ -216,7 +216,7 @@ async def _ceremony(
     from veil.ceremony.dealing import hold, next_number
     from veil.ceremony.epoch_files import check_empty
     from veil.dev.steps import Steps
-    from veil.fhe.evaluation.probe import reachable_classes
+    from veil.wire.policy import least_version_in
 
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
@@ -225,13 +225,11 @@ async def _ceremony(
         committee = read_committee(committee_file, chain.cluster, projection.members())
         check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)
-        plan = plan.for_committee(len(committee.peers))
+        plan = plan.for_committee(len(committee.peers)).for_cluster(least_version_in(projection.policy()))
         where = out or Path.cwd() / f"epoch-{epoch}"
         check_empty(where)
         steps.note(f"note: {ONE_DEALER}")
-        with steps.step("determinism class of this machine"):
-            dealer = await reachable_classes(plan.parameters)
-        dealt = await hold(plan, committee, epoch, dealer=dealer, directory=where, progress=steps)
+        dealt = await hold(plan, committee, epoch, directory=where, progress=steps)
         consent_as_dealer(dealt.epoch, projection, directory)
     return dealt, where
 
@@ -264,6 +262,6 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
     print_fields(fields)
     warn_of_open_marks(fields)
     for peer in abstaining:
-        click.echo(f"warning: {peer} does not reach the epoch's determinism class: it will abstain", err=True)
+        click.echo(f"warning: {peer} computes other bytes: it will abstain until it runs Veil 0.9.0 or later", err=True)
     click.echo(f"publish it with `veil key publish {where} --dir …`, on the machine of a node", err=True)
     click.echo(f"then each member's operator that was no dealer runs `veil key consent {dealt.digest.hex()}`", err=True)

@@ -28,14 +28,13 @@ from veil.cli.registry.dealers import check_all_read_joint, too_old_for_twins
 from veil.cli.registry.sealed_marks import check_committee_has_circuits
 from veil.config import load_settings
 from veil.dev.steps import Steps
-from veil.fhe.evaluation.probe import reachable_classes
 from veil.identity import Identity, peer_id_text
 from veil.members_chain.status import ask_for_block
 from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Epoch, PeerId
 from veil.wire.dealers import TWIN_RUNS
-from veil.wire.policy import read_policy
+from veil.wire.policy import least_version_in, read_policy
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,16 +67,15 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         await post.check()
         await blocks.check()
         names = {peer: row.name for peer, row in dealers.items()}
+        plan = plan.for_cluster(least_version_in(projection.policy()))
         request = JointRequest(plan=plan, committee=committee, epoch=epoch, dealers=names, runs=options.runs)
         begins_twins = unfinished is None and runs_of(request, site.directory) == TWIN_RUNS
         if begins_twins and (older := too_old_for_twins(directory, projection)):
             site.progress.note(f"the dealers cannot be twins while these nodes run an older version: {', '.join(older)}")
             request = replace(request, all_read_twins=False)
         _introduce(site, dealers, runs_of(request, site.directory))
-        with site.progress.step("determinism class of this machine"):
-            reachable = await reachable_classes(plan.parameters)
         out = options.out or Path.cwd() / f"epoch-{epoch}"
-        dealt = await hold_jointly(request, site, reachable=reachable, out=out)
+        dealt = await hold_jointly(request, site, out=out)
         consent_as_dealer(dealt.epoch, projection, directory)
         return dealt, out
 

@@ -1,4 +1,4 @@
-"""Implements `veil key`: node keys, determinism classes, and the life of key epochs on the chain."""
+"""Implements `veil key`: node keys, entries for a committee, and the life of key epochs on the chain."""
 
 import asyncio
 import hashlib
@@ -120,9 +120,9 @@ def renewal(choice: str, founders: int | None, directory: Path) -> None:
 @click.option("--no-one-time-key", is_flag=True, help="print an entry for a ceremony that a release without such keys holds")
 @directory_option
 def classes(parameters: str | None, epoch: int | None, no_one_time_key: bool, directory: Path) -> None:
-    """Find the determinism classes that this machine reaches, and print its signed entry for a committee file.
+    """Check that this machine can evaluate, and print its signed entry for a committee file.
 
-    Run it on each member's machine. It takes a few seconds, and needs neither a running node nor an epoch.
+    Run it on each member's machine. It needs neither a running node nor an epoch.
 
     The entry has a one-time key for one epoch, to which the ceremony seals this node's share. Its secret half stays in --dir
     until the node has opened the share, so --dir has to be the directory that the node runs with.
@@ -139,7 +139,7 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     from veil.ceremony.sealing_keys import SealingKeys
     from veil.dev.steps import Steps
     from veil.fhe.circuits.spec import Parameters
-    from veil.fhe.evaluation.probe import reachable_classes
+    from veil.fhe.evaluation import installed
     from veil.identity import Identity
 
     wanted: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
@@ -147,14 +147,10 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     identity = Identity.load(directory / "peer.key")
     async with registry_read(directory, None) as (chain, projection):
         cluster, epoch, keys = chain.cluster, next_number(projection, number), SealingKeys(directory)
-    with steps.step("probe evaluated"):
-        found = await reachable_classes(wanted)
-    report = sign_report(identity, cluster, found, (epoch, keys.make(epoch)) if with_key else None)
+    installed.check()
+    report = sign_report(identity, cluster, wanted, (epoch, keys.make(epoch)) if with_key else None)
     if with_key:
         steps.note(f"one-time key for epoch {epoch} in {keys.path(epoch)}: the node deletes it once it has its share")
-    steps.note(f"class {', '.join(one.hex()[:12] for one in found.classes)} under the parameter set {wanted}")
-    if not found.pinned:
-        steps.note("the Fourier plan cannot be pinned here: evaluators are restarted until they are in the epoch's class")
     click.echo(entry(identity.peer_id, report), nl=False)
 
 

@@ -18,10 +18,11 @@ WON = OUTPUT_STEP // STEP
 """Stands for a winner: it is an output's 1, and more than two scores and a coin differ by."""
 
 
-def choose(level: Numbers) -> Numbers:
-    """Returns the output bits: one mark, and "none fits". It takes 3.5 n look-ups or so.
+def choose(level: Numbers, *, noisy: bool = False) -> Numbers:
+    """Returns the output bits: one mark, and "none fits". It takes 3.5 n look-ups or so, and 3 n if ``noisy``.
 
-    The least scores go up the tournament's tree, and the win comes down.
+    The least scores go up the tournament's tree, and the win comes down. ``noisy`` marks are differences of look-ups, with more
+    noise than the floods are made for: a wide look-up has to follow.
     """
     fields = [tables.scores(level)]
     while len(fields[-1]) > 2:
@@ -29,11 +30,18 @@ def choose(level: Numbers) -> Numbers:
     coins, won = level.drawn(stages(len(level)), below=2), level.constant(WON)
     for stage in reversed(range(1, len(fields))):
         to_left, _, _ = _losses(fields[stage], won, coins[stage : stage + 1])
-        left = to_left.at_most(0, weight=WON)
-        won = joined((left, won[: len(left)] - left, won[len(left) :]))
-    # Each output comes from a look-up of its own: a difference has more noise than the floods are made for.
+        won = _passed_down(won, to_left.at_most(0, weight=WON))
+    to_left, *to_others = _losses(fields[0], won, coins[:1])
     some_fits = -fields[-1].sum() + 2 * tables.INFEASIBLE
-    return joined((*_losses(fields[0], won, coins[:1]), some_fits)).at_most(0, weight=WON)
+    if not noisy:
+        return joined((to_left, *to_others, some_fits)).at_most(0, weight=WON)
+    bits = joined((to_left, some_fits)).at_most(0, weight=WON)
+    return joined((_passed_down(won, bits[:-1]), bits[-1:]))
+
+
+def _passed_down(won: Numbers, left: Numbers) -> Numbers:
+    """Returns WON for the winner of a stage: for the left of each pair, then the right, then the odd one."""
+    return joined((left, won[: len(left)] - left, won[len(left) :]))
 
 
 def _losses(scores: Numbers, won: Numbers, coin: Numbers) -> tuple[Numbers, Numbers, Numbers]:

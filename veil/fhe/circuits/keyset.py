@@ -4,13 +4,13 @@ They keep P_ERROR for the largest sum of look-ups in any circuit. ``python -m be
 optimiser for the smallest that do, and tests compare its noise with the one stated here.
 
 The security level sets the noise of every key, the public key's included, and with that the dimensions. Both levels bootstrap
-with the same polynomials and decompositions, so a machine's determinism class holds for both.
+with the same polynomials and decompositions.
 
 A decryption is flooded with noise far above the output's own, so ``flooded`` wants outputs with little noise. There each output
 bit goes through one more look-up, a *wide* one. These have keys of their own with finer decompositions, and outputs are under
 another secret key than inputs.
 
-P_ERROR is 2^-64: 2^-40 would save only 4 % of the work, and 2^-128 needs N = 4096 and twice the work. For 132 bits and a sum of
+P_ERROR is 2^-64: 2^-40 would save only 4 % of the work. For 132 bits and a sum of
 16 look-ups the optimiser finds the dimensions 834 and 654. One more than 834 pays for the ceremony's own noise.
 """
 
@@ -68,6 +68,16 @@ class LookUpSizes:
     def polynomial_size(self) -> int:
         return DIMENSION // self.polynomials
 
+    @property
+    def switched_bits(self) -> int:
+        """Returns how many bits of each word the key switch reads."""
+        return self.switch[0] * self.switch[1]
+
+    @property
+    def rotated_bits(self) -> int:
+        """Returns how many bits of each word the bootstrap reads: twice ``polynomial_size`` powers of X go around the torus."""
+        return self.polynomial_size.bit_length()
+
 
 def security_of(specs: Iterable[CircuitSpec]) -> SecurityBits:
     """Returns the level of an epoch with these circuits: nodes that know no ``top`` cannot prove pads under keys of 132 bits."""
@@ -89,7 +99,7 @@ def output_secret(parameters: Parameters) -> int:
 def specification(parameters: Parameters, security: SecurityBits) -> bytes:
     """Returns the keys in Concrete's words: its client specification of SPECIFIED_PLACES look-ups under them.
 
-    Ceremonies make keys by it. Class reports name its digest, so the bytes are those that Concrete's compiler writes.
+    Ceremonies make keys by it, and dealers compare its digest. The bytes are those that Concrete's compiler writes.
     """
     name, width = ("look_up", MESSAGE_BITS) if parameters == "plain" else ("look_up_bit", WIDE_BITS)
     variance = VARIANCES[security][DIMENSION]

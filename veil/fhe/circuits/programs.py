@@ -5,17 +5,22 @@ from veil.fhe.circuits.choose import choose
 from veil.fhe.circuits.pairs import pairs
 from veil.fhe.circuits.precise import choose_one
 from veil.fhe.circuits.rank import rank
-from veil.fhe.circuits.spec import CircuitSpec, Parameters
+from veil.fhe.circuits.spec import CircuitSpec, Parameters, allows_noisy_marks
 from veil.fhe.circuits.top import all_that_fit, top
 from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
+from veil.fhe.encoding import Revision
 
 
-def run(spec: CircuitSpec, parameters: Parameters, level: Numbers, finer: Numbers | None = None) -> Numbers:
+def run(
+    spec: CircuitSpec, parameters: Parameters, level: Numbers, finer: Numbers | None = None, *, revision: Revision = 1
+) -> Numbers:
     """Returns the result's bits, in units of OUTPUT_STEP. Only the profile ``precise`` has ``finer``."""
     if spec.shape == "top":
         bits = _marks(spec, parameters, level)
+    elif spec.exact:
+        bits = exact.choose(level, noisy=allows_noisy_marks(parameters, revision))
     else:
-        bits = exact.choose(level) if spec.exact else _by_scores(spec, tables.scores(level), finer)
+        bits = _by_scores(spec, tables.scores(level), finer)
     return bits.quietened() if parameters == "flooded" else bits
 
 

@@ -16,7 +16,7 @@ from typing import Literal
 import msgspec
 
 from veil.errors import ConfigInvalid
-from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
+from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES, Revision
 
 Parameters = Literal["plain", "flooded"]
 Profile = Literal["default", "precise"]
@@ -193,14 +193,20 @@ def _ordering(candidates: int) -> Shape:
     return "pairs" if candidates <= OPENED_PAIRS_MAX else "rank"
 
 
-def lookups(spec: CircuitSpec, parameters: Parameters = "plain") -> int:
+def allows_noisy_marks(parameters: Parameters, revision: Revision) -> bool:
+    """True if an exact ``choose`` leaves it to the wide look-up to lower the noise of its marks."""
+    return parameters == "flooded" and revision >= 2
+
+
+def lookups(spec: CircuitSpec, parameters: Parameters = "plain", revision: Revision = 1) -> int:
     """Counts the programmable bootstraps of one evaluation, without those of wide outputs."""
     if spec.shape == "top":
         return _top_lookups(spec) + (spec.result_bits if parameters == "plain" else 0)
     count = spec.candidates
     tree = count - 1
     if spec.exact:
-        return count + (tree - 1) + stages(count) + (tree - count // 2) + spec.result_bits
+        last = count // 2 + 1 if allows_noisy_marks(parameters, revision) else spec.result_bits
+        return count + (tree - 1) + stages(count) + (tree - count // 2) + last
     finer = spec.profile == "precise"
     if spec.shape != "choose" and count <= PAIRS_MAX:
         digits = rank_bits(count) if spec.shape == "rank" else 0

@@ -11,14 +11,16 @@ from veil.fhe.decryption import masking, threshold
 from veil.fhe.decryption import partials as wire
 from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.decryption.quorum import Subset, check_quorum, subsets
+from veil.fhe.encoding import Revision
 from veil.fhe.encryption import vectors
 from veil.types import Epoch, Secret
 
 
 class ThresholdDecryptor:
-    """Implements Decryptor from a member's share. Raises CiphertextInvalid when it is not one."""
+    """Implements Decryptor from a member's share, and its epoch's revision. Raises CiphertextInvalid when it is no share."""
 
-    def __init__(self, share: Secret) -> None:
+    def __init__(self, share: Secret, revision: Revision = 1) -> None:
+        self._revision = revision
         self._share = KeyShare.from_secret(share)
         self._limbs = threshold.limbs(self._share.values)
         self._seed = self._share.flooding_seed()
@@ -61,7 +63,7 @@ class ThresholdDecryptor:
 
     def _part(self, products: Sequence[int], result: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
         weight = threshold.weight(self.member, subset)
-        floods = masking.floods(self._seed, rows, subset)
+        floods = masking.floods(self._seed, rows, subset, self._revision)
         zeros = masking.zero_shares(self._share.pairwise, result, self.member, subset, len(rows))
         terms = zip(products, floods, zeros, strict=True)
         return [(weight * product + flood + zero) % threshold.FIELD for product, flood, zero in terms]

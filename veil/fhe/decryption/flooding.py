@@ -12,6 +12,7 @@ import math
 from veil.fhe.circuits.spec import Parameters
 from veil.fhe.decryption.quorum import QUORUM_EXTRA_MAX
 from veil.fhe.decryption.threshold import HALF_WINDOW
+from veil.fhe.encoding import Revision
 
 UNIFORMS = 4
 """A flood is the sum of this many uniform terms. Three are the fewest with a finite Fisher information; more make a hard bound
@@ -35,17 +36,26 @@ OUTPUT_NOISE_MAX = 1 << 57
 WRONG_LOG2 = -64
 """The floods of an opening pass their room with less than this probability (base-2 logarithm): the openings then disagree."""
 
-CARRY_BITS = 55
-"""A mask's scalar product is below 2^75; its carry over 2^64 is hidden by a uniform multiple of 2^64 of this many bits."""
+FIRST_CARRY_BITS = 55
+"""A carry has this many bits in revision 1, which suits every threshold. Budgets count with it in all revisions."""
 
-CARRY_DISTANCE = 2.0 ** (12 - CARRY_BITS)
-"""A carry leaves this statistical distance for each opening."""
+HIDDEN_BITS = 12
+"""A mask's scalar product is below 2^75, so with the body it passes 2^64 by a number of at most this many bits."""
 
 ADVANTAGE_MAX = 2.0**-10
 """All decryptions of an epoch together give an attacker at most this advantage in telling them from simulated ones."""
 
 NATS_MAX = 1.0
 """An epoch's decryptions may reveal this much about the noise where ADVANTAGE_MAX is out of reach (``plain``)."""
+
+
+def carry_bits(threshold: int, revision: Revision) -> int:
+    """Returns the size of the uniform multiple of 2^64 that hides by how much a scalar product passes 2^64.
+
+    The carries of ``threshold`` members together have to stay below half the field, 2^126. An epoch keeps its size: two partials
+    of one row with carries of different sizes would reveal both.
+    """
+    return FIRST_CARRY_BITS if revision == 1 else 62 - threshold.bit_length()
 
 
 def uniform_bound(subset: int) -> int:
@@ -95,17 +105,17 @@ def flooding_bits(parameters: Parameters, members: int, threshold: int, dealers:
 
 def advantage(parameters: Parameters, members: int, threshold: int, bits: int, dealers: int = 1) -> float:
     """Bounds the advantage of telling the openings of ``bits`` output bits from simulated ones; above 1 it says nothing."""
-    return _flood_norm(parameters, members, threshold, bits, dealers) + _carry_distance(members, threshold, bits)
+    return _flood_norm(parameters, members, threshold, bits, dealers) + _carry_distance(members, threshold, bits, 1)
 
 
-def key_found(parameters: Parameters, members: int, threshold: int, bits: int) -> float:
+def key_found(parameters: Parameters, members: int, threshold: int, bits: int, revision: Revision = 1) -> float:
     """Bounds the probability that the openings of ``bits`` output bits give an attacker the key, or anything else that it has no
     chance to find from simulated ones.
 
     The root of an event's probability moves by at most the norm, so floods count squared: below 2^-20 within ADVANTAGE_MAX.
-    Carries count in full, and are the larger part.
+    Carries count in full.
     """
-    return _flood_norm(parameters, members, threshold, bits, 1) ** 2 + _carry_distance(members, threshold, bits)
+    return _flood_norm(parameters, members, threshold, bits, 1) ** 2 + _carry_distance(members, threshold, bits, revision)
 
 
 def max_decryptions(parameters: Parameters, members: int, threshold: int, bits_per_result: int, dealers: int = 1) -> int:
@@ -139,8 +149,8 @@ def _flood_norm(parameters: Parameters, members: int, threshold: int, bits: int,
     return 0.5 * math.sqrt(FISHER * bits * _weight(parameters, members, threshold, dealers))
 
 
-def _carry_distance(members: int, threshold: int, bits: int) -> float:
-    return bits * openings(members, threshold) * CARRY_DISTANCE
+def _carry_distance(members: int, threshold: int, bits: int, revision: Revision) -> float:
+    return bits * openings(members, threshold) * 2.0 ** (HIDDEN_BITS - carry_bits(threshold, revision))
 
 
 def _weight(parameters: Parameters, members: int, threshold: int, dealers: int) -> float:

@@ -10,9 +10,10 @@ an opening says the sum and nothing about its terms.
 import hashlib
 from collections.abc import Mapping, Sequence
 
-from veil.fhe.decryption.flooding import CARRY_BITS, UNIFORMS, uniform_bound
+from veil.fhe.decryption.flooding import UNIFORMS, carry_bits, uniform_bound
 from veil.fhe.decryption.quorum import Subset
 from veil.fhe.decryption.threshold import FIELD, VALUE_BYTES
+from veil.fhe.encoding import Revision
 
 _DRAW_BYTES = 16
 """One uniform value of at most 61 bits is drawn from this many bytes: the bias of a remainder is below 2^-67."""
@@ -20,16 +21,16 @@ _DRAW_BYTES = 16
 _CARRY_BYTES = 8
 
 
-def floods(seed: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
+def floods(seed: bytes, rows: Sequence[bytes], subset: Subset, revision: Revision = 1) -> list[int]:
     """Returns flood and carry for each row (its digest), for the member that has ``seed``."""
-    bound = uniform_bound(len(subset))
+    bound, dropped_bits = uniform_bound(len(subset)), 8 * _CARRY_BYTES - carry_bits(len(subset), revision)
     common = hashlib.shake_256(b"veil/flood/2" + seed + _named(subset))
     drawn = []
     for row in rows:
         hasher = common.copy()
         hasher.update(row)
         stream = hasher.digest(UNIFORMS * _DRAW_BYTES + _CARRY_BYTES)
-        carry = int.from_bytes(stream[-_CARRY_BYTES:], "little") >> (64 - CARRY_BITS)
+        carry = int.from_bytes(stream[-_CARRY_BYTES:], "little") >> dropped_bits
         draws = (stream[start : start + _DRAW_BYTES] for start in range(0, UNIFORMS * _DRAW_BYTES, _DRAW_BYTES))
         flood = sum(int.from_bytes(draw, "little") % (2 * bound + 1) - bound for draw in draws)
         drawn.append(flood + (carry << 64))

@@ -24,23 +24,29 @@ from veil import child
 
 NOBODY = 65534
 
+_MACHINES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+"""The filter knows each architecture by this number. The tables below have a system call's numbers in this order."""
+
 # fmt: off
 ALLOWED = {
-    "read": 0, "write": 1, "close": 3, "fstat": 5, "lseek": 8, "pread64": 17, "fstatfs": 138, "newfstatat": 262,
-    "munmap": 11, "brk": 12, "mremap": 25, "madvise": 28,
-    "rt_sigaction": 13, "rt_sigprocmask": 14, "rt_sigreturn": 15, "sigaltstack": 131, "restart_syscall": 219,
-    "sched_yield": 24, "getpid": 39, "gettid": 186, "futex": 202, "sched_getaffinity": 204, "set_robust_list": 273, "rseq": 334,
-    "gettimeofday": 96, "clock_gettime": 228, "clock_nanosleep": 230, "getrandom": 318, "exit": 60, "exit_group": 231,
+    "read": (0, 63), "write": (1, 64), "close": (3, 57), "lseek": (8, 62), "pread64": (17, 67),
+    "fstat": (5, 80), "fstatfs": (138, 44), "newfstatat": (262, 79),
+    "munmap": (11, 215), "brk": (12, 214), "mremap": (25, 216), "madvise": (28, 233),
+    "rt_sigaction": (13, 134), "rt_sigprocmask": (14, 135), "rt_sigreturn": (15, 139), "sigaltstack": (131, 132),
+    "restart_syscall": (219, 128), "sched_yield": (24, 124), "getpid": (39, 172), "gettid": (186, 178), "futex": (202, 98),
+    "sched_getaffinity": (204, 123), "set_robust_list": (273, 99), "rseq": (334, 293),
+    "gettimeofday": (96, 169), "clock_gettime": (228, 113), "clock_nanosleep": (230, 115), "getrandom": (318, 278),
+    "exit": (60, 93), "exit_group": (231, 94),
 }
-"""The evaluator may make these system calls, by their numbers on x86_64. It may also start threads, copy its descriptors, and map
-memory that is not executable."""
+"""The evaluator may make these system calls."""
 # fmt: on
 
-_MMAP, _MPROTECT, _CLONE, _FCNTL, _CLONE3 = 9, 10, 56, 72, 435
+RESTRICTED = {"mmap": (9, 222), "mprotect": (10, 226), "clone": (56, 220), "fcntl": (72, 25), "clone3": (435, 435)}
+"""With these it may only map memory that is not executable, start threads, and copy its descriptors."""
+
 _THREAD, _NEW_USERS, _NEW_NETWORK = 0x10000, 0x10000000, 0x40000000
 _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 22, 38, 2
 _CAPABILITY_VERSION = 0x20080522
-_X86_64 = 0xC000003E
 _LOAD, _IF_EQUAL, _IF_SET, _RETURN = 0x20, 0x15, 0x45, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST, _SECOND, _THIRD = 0, 4, 16, 24, 32
 _ALLOW, _FAIL = 0x7FFF0000, 0x50000
@@ -76,24 +82,27 @@ def _drop_capabilities() -> None:
 
 
 def _filter_calls() -> None:
-    if platform.machine() != "x86_64":
-        raise OSError(errno.ENOSYS, "the filter is written for x86_64")
-    rules = _rules()
+    if platform.machine() not in _MACHINES:
+        raise OSError(errno.ENOSYS, f"the filter is written for {' and '.join(_MACHINES)}")
+    rules = _rules(platform.machine())
     program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
     _call("prctl", _PR_SET_SECCOMP, _MODE_FILTER, struct.pack("HP", len(rules), ctypes.addressof(program)), 0, 0)
 
 
-def _rules() -> list[tuple[int, int, int, int]]:
+def _rules(machine: str) -> list[tuple[int, int, int, int]]:
     """Returns the filter in classic BPF: an operation, how many rules to skip if it holds and if not, and its operand."""
+    column = list(_MACHINES).index(machine)
+    number_of = {name: numbers[column] for name, numbers in (ALLOWED | RESTRICTED).items()}
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _FAIL | errno.EPERM)
     return [
-        *((_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 1, 0, _X86_64), refuse, (_LOAD, 0, 0, _NUMBER)),
-        *(rule for number in ALLOWED.values() for rule in ((_IF_EQUAL, 0, 1, number), allow)),
-        *((_IF_EQUAL, 1, 0, _MMAP), (_IF_EQUAL, 0, 4, _MPROTECT)),
+        *((_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 1, 0, _MACHINES[machine]), refuse, (_LOAD, 0, 0, _NUMBER)),
+        *(rule for name in ALLOWED for rule in ((_IF_EQUAL, 0, 1, number_of[name]), allow)),
+        *((_IF_EQUAL, 1, 0, number_of["mmap"]), (_IF_EQUAL, 0, 4, number_of["mprotect"])),
         *((_LOAD, 0, 0, _THIRD), (_IF_SET, 0, 1, mmap.PROT_EXEC), refuse, allow),
-        *((_IF_EQUAL, 0, 1, _CLONE3), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)),  # its flags are out of sight: libc then takes clone
-        *((_IF_EQUAL, 0, 4, _CLONE), (_LOAD, 0, 0, _FIRST), (_IF_SET, 0, 1, _THREAD), allow, refuse),
-        *((_IF_EQUAL, 0, 3, _FCNTL), (_LOAD, 0, 0, _SECOND), (_IF_EQUAL, 0, 1, fcntl.F_DUPFD_CLOEXEC), allow),
+        # The flags of clone3 are out of sight. libc then takes clone.
+        *((_IF_EQUAL, 0, 1, number_of["clone3"]), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)),
+        *((_IF_EQUAL, 0, 4, number_of["clone"]), (_LOAD, 0, 0, _FIRST), (_IF_SET, 0, 1, _THREAD), allow, refuse),
+        *((_IF_EQUAL, 0, 3, number_of["fcntl"]), (_LOAD, 0, 0, _SECOND), (_IF_EQUAL, 0, 1, fcntl.F_DUPFD_CLOEXEC), allow),
         refuse,
     ]
 

@@ -19,7 +19,7 @@ from veil.errors import CiphertextInvalid, DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
 from veil.fhe.evaluation.evald import EvaldAnswer, EvaldRequest, EvaldSettings
 from veil.fhe.material import EpochMaterial
-from veil.fhe.ports import Evaluation
+from veil.fhe.ports import EngineChoice, Evaluation
 from veil.log_format import level_of
 from veil.types import Digest
 
@@ -35,15 +35,15 @@ STDERR_LINES = 20
 
 
 class EvalChild:
-    """Stands for a running child whose class is known. Make it with :meth:`spawn`."""
+    """Stands for a running child that has evaluated the epoch's known input. Make it with :meth:`spawn`."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
         self._process = process
         self._stderr: deque[str] = deque(maxlen=STDERR_LINES)
         self._reader = asyncio.create_task(self._read_stderr(), name="evald-stderr")
-        self.known = Digest(b"")
-        self.pinned = False
-        """True if every evaluator of this machine has the same class."""
+        self.known_answer = b""
+        self.engine = ""
+        """Says in a clause who evaluates in the child."""
         self.unconfined: list[str] = []
         """Says what this machine leaves the child that it should not have."""
         self.rss_bytes = 0
@@ -57,10 +57,14 @@ class EvalChild:
         memory_limit_bytes: int,
         threads: int | None = None,
         keys_directory: Path | None = None,
+        engine: EngineChoice = "kernel",
     ) -> "EvalChild":
         """Starts a child with the epoch's material and waits for its known answer. Raises FheUnavailable, DeadlineExceeded."""
         settings = EvaldSettings(
-            memory_limit_bytes=memory_limit_bytes, threads=threads or 0, keys_directory=os.fsencode(keys_directory or "")
+            memory_limit_bytes=memory_limit_bytes,
+            threads=threads or 0,
+            keys_directory=os.fsencode(keys_directory or ""),
+            engine=engine,
         )
         process = await subprocesses.start(
             sys.executable,
@@ -75,14 +79,19 @@ class EvalChild:
         )
         child = cls(process)
         try:
-            head, _ = await child._ask([material.to_parts()], deadline_s)
+            head, (child.known_answer,) = await child._ask([material.to_parts()], deadline_s)
         except BaseException:
             await child.kill()
             raise
-        child.known, child.pinned, child.unconfined = Digest(bytes.fromhex(head.known)), head.pinned, head.unconfined
+        child.unconfined = head.unconfined
         if head.unconfined:
             log.warning("the evaluator is not fully confined on this machine: %s", "; ".join(head.unconfined))
         return child
+
+    @property
+    def known(self) -> Digest:
+        """Returns the digest of the known answer, as an epoch names it."""
+        return Digest(hashlib.sha256(self.known_answer).digest())
 
     @property
     def pid(self) -> int:
@@ -92,10 +101,12 @@ class EvalChild:
     def alive(self) -> bool:
         return self._process.returncode is None
 
-    async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], deadline_s: float) -> Evaluation:
+    async def evaluate(
+        self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], deadline_s: float, *, for_audit: bool = False
+    ) -> Evaluation:
         """Evaluates once. Raises CiphertextInvalid for malformed inputs, and the child lives on; after FheUnavailable or
         DeadlineExceeded it is dead."""
-        question = EvaldRequest(circuit=circuit, present=[vector is not None for vector in telemetry])
+        question = EvaldRequest(circuit=circuit, present=[vector is not None for vector in telemetry], for_audit=for_audit)
         vectors = [vector for vector in telemetry if vector is not None]
         try:
             head, blobs = await self._ask([msgspec.json.encode(question), demand, *vectors], deadline_s)
@@ -151,6 +162,7 @@ class EvalChild:
         head, *blobs = frames.unpack(await responses.readexactly(length))
         answer = msgspec.json.decode(head, type=EvaldAnswer)
         self.rss_bytes = max(self.rss_bytes, answer.rss_bytes)
+        self.engine = answer.engine or self.engine
         return answer, blobs
 
     async def _death(self) -> str:

@@ -5,17 +5,15 @@ Its argument is :class:`EvaldSettings`, in JSON. It reads nothing else before it
 
 Frames on standard input, frames on standard output, one answer for each question, in order:
 
-* first ``[material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
-  processes whose results agree bit for bit know each other (:mod:`veil.fhe.evaluation.fourier_plan` says why they may not).
+* first ``[material]`` → ``[{"wall_s": s, "rss_bytes": n, "engine": words}, result]``: the result of the epoch's known input.
 * then ``[{"circuit": name, "present": [bool, …]}, demand, vector, …]`` →
-  ``[{"wall_s": s, "rss_bytes": n}, result]``, or ``[{"error": message, "hint": hint}]`` for inputs that are not well-formed.
+  ``[{"wall_s": s, "rss_bytes": n, "engine": words}, result]``, or ``[{"error": message, "hint": hint}]`` for malformed inputs.
 * or ``[{"keys": "rest"}]`` or ``[{"keys": "wake"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: gives the keys' memory back, or reads
   them again. An evaluation reads them by itself.
 
 Ends when its input ends, when its parent ends, or past its memory limit.
 """
 
-import hashlib
 import os
 import sys
 import time
@@ -27,10 +25,11 @@ from typing import TYPE_CHECKING, BinaryIO, Literal
 import msgspec
 
 from veil import child, memory
-from veil.errors import CiphertextInvalid
+from veil.errors import CiphertextInvalid, FheUnavailable
 from veil.fhe import frames
 from veil.fhe.evaluation.confinement import confine
 from veil.fhe.material import EpochMaterial
+from veil.fhe.ports import EngineChoice
 
 if TYPE_CHECKING:
     from veil.fhe.evaluation.epoch_circuits import EpochCircuits
@@ -44,6 +43,7 @@ class EvaldSettings(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
     """With 0 there is one for each core."""
     keys_directory: bytes = b""
     """The expanded keys are kept there (:mod:`veil.fhe.evaluation.key_file`), or in memory without one."""
+    engine: EngineChoice = "kernel"
 
 
 class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
@@ -51,6 +51,7 @@ class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
 
     circuit: str = ""
     present: list[bool] = []
+    for_audit: bool = False
     keys: Literal["wake", "rest"] | None = None
     """If this is set, nothing is evaluated."""
 
@@ -60,11 +61,10 @@ class EvaldAnswer(msgspec.Struct, omit_defaults=True):
 
     wall_s: float = 0.0
     rss_bytes: int = 0
-    known: str = msgspec.field(default="", name="class")
+    engine: str = ""
+    """Says in a clause who evaluates now."""
     error: str = ""
     hint: str = ""
-    pinned: bool = False
-    """True in the first answer if every evaluator of this machine is in the same class."""
     unconfined: list[str] = []
     """Says in the first answer what this machine leaves the evaluator that it should not have."""
 
@@ -74,7 +74,11 @@ def main() -> int:
     requests, responses = child.take_pipes()
     memory.keep_little()
     settings = msgspec.json.decode(sys.argv[1], type=EvaldSettings)
-    make_circuits, pinned = _prepare(settings)
+    try:
+        make_circuits = _prepare(settings)
+    except FheUnavailable as error:
+        sys.stderr.write(f"{error.message}; {error.hint}\n")
+        return 1
     with open("/proc/self/smaps") as smaps:
         child.rss_bytes()  # opens its file
         unconfined = confine()
@@ -91,9 +95,12 @@ def main() -> int:
             return child.EXIT_MEMORY
         memory.collect_rarely()
         memory.give_back(smaps)
-        known = hashlib.sha256(result).hexdigest()
-        ready = EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned, unconfined=unconfined)
-        _answer(responses, ready)
+        keys = evaluations.keys
+        _answer(
+            responses,
+            EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), engine=keys.description, unconfined=unconfined),
+            result,
+        )
         while (request := frames.read_frame(requests.read)) is not None:
             question = msgspec.json.decode(request[0], type=EvaldRequest)
             try:
@@ -104,22 +111,23 @@ def main() -> int:
             if question.keys == "rest":
                 smaps.seek(0)
                 memory.give_back(smaps)
-            _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes()), *results)
+            _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), engine=keys.description), *results)
     return 0
 
 
-def _prepare(settings: EvaldSettings) -> tuple[Callable[[EpochMaterial], "EpochCircuits"], bool]:
-    """Opens every file that evaluations need. Returns what makes them of an epoch, and whether the Fourier plan is pinned."""
+def _prepare(settings: EvaldSettings) -> Callable[[EpochMaterial], "EpochCircuits"]:
+    """Opens every file that evaluations need, and returns what makes them of an epoch. Raises FheUnavailable."""
     import numpy.fft  # noqa: F401 (numpy would import it at its first use)
 
-    from veil.fhe import values  # the parent imports this module, and has no Concrete
-    from veil.fhe.evaluation import concrete_runtime, key_file, look_ups
+    from veil.fhe import values  # the parent imports this module, and needs none of these
+    from veil.fhe.evaluation import evaluation_keys, key_file
+    from veil.fhe.evaluation.engines import load_engines
     from veil.fhe.evaluation.epoch_circuits import EpochCircuits
 
     values.schema()
     directory = os.fsdecode(settings.keys_directory)
-    files = key_file.key_files(Path(directory), look_ups.KEYS_MAX) if directory else []
-    return partial(EpochCircuits, files=files, threads=settings.threads), concrete_runtime.transforms().pinned
+    files = key_file.key_files(Path(directory), evaluation_keys.KEYS_MAX) if directory else []
+    return partial(EpochCircuits, engines=load_engines(settings.engine), files=files, threads=settings.threads)
 
 
 def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[bytes]) -> tuple[float, list[bytes]]:
@@ -127,7 +135,7 @@ def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[byt
     if question.keys is None:
         vectors = iter(blobs[1:])
         telemetry = [next(vectors) if present else None for present in question.present]
-        result, wall_s = evaluations.evaluate(question.circuit, blobs[0], telemetry)
+        result, wall_s = evaluations.evaluate(question.circuit, blobs[0], telemetry, for_audit=question.for_audit)
         return wall_s, [result]
     begin_s = time.monotonic()
     if question.keys == "wake":

@@ -1,6 +1,6 @@
 """Evaluates in a supervised child: the node process itself never imports Concrete.
 
-The child is started until its determinism class is one of the epoch's, and again when it dies. One evaluation runs at a
+A child is used once it has given the epoch's known answer, and is started again when it dies. One evaluation runs at a
 time; each has a deadline, after which the child is ended, because native code cannot be interrupted. An evaluation whose
 child died is tried once more in a new one, and not again: inputs that kill children must not do so for ever.
 
@@ -12,9 +12,9 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, get_args
 
-from tenacity import AsyncRetrying, RetryError, retry_if_exception_type, stop_after_attempt, wait_random_exponential
+from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
 from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, FheUnavailable
 from veil.fhe.encryption import vectors
@@ -22,16 +22,15 @@ from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation import installed
 from veil.fhe.evaluation.evalchild import EvalChild
 from veil.fhe.material import EpochMaterial
-from veil.fhe.ports import Evaluation
+from veil.fhe.ports import EngineChoice, Evaluation
 from veil.types import Epoch
 
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
-START_ATTEMPTS = 12
-"""At most this many children are started to find one of the right class. With the Fourier plan pinned the first one is in it;
-without, one in three or so."""
+START_ATTEMPTS = 3
+"""A child that dies before its known answer is started this many times in all."""
 
 EVALUATIONS_WAITING_MAX = 64
 """The evaluator refuses more than this many evaluations at once."""
@@ -50,15 +49,11 @@ ReadAgain = Callable[[], Awaitable[EpochMaterial]]
 """Reads the epoch's material again. Raises FheUnavailable."""
 
 
-class _WrongClass(Exception):
-    """This child is sound, but its results differ bit by bit from the epoch's."""
-
-
 class ChildEvaluator:
     """Implements Evaluator. Raises CiphertextInvalid when the epoch's artifacts are not usable.
 
-    :meth:`start` raises ClassUnreachable when children run but in other classes, EvaluatorMissing when Concrete is not installed,
-    FheUnavailable when none stays alive.
+    :meth:`start` raises ClassUnreachable when no engine gives the known answer, EvaluatorMissing when none is installed, and
+    FheUnavailable when no child stays alive.
     """
 
     def __init__(
@@ -72,14 +67,15 @@ class ChildEvaluator:
         evaluate_deadline_s: float = EVALUATE_DEADLINE_S,
         memory_limit_bytes: int = MEMORY_LIMIT_BYTES,
         threads: int | None = None,
+        engine: EngineChoice = "kernel",
     ) -> None:
         """``read_again`` gives the material for each child; without it the material is kept here, tens of megabytes that only a
         new child needs. The child keeps its expanded keys in ``keys_directory``, or in memory without one. ``threads`` of
-        the child, None for one a core. Where several evaluators share a machine, fewer are faster.
+        the child, None for one a core. Where several evaluators share a machine, fewer are faster. ``engine`` is tried first.
         """
         self.epoch = Epoch(material.epoch)
         self._read = read_again or _keeping(material)
-        self._classes = material.classes
+        self._known_answers = material.classes
         self._key = PublicKey.from_bytes(material.public_key).name
         self._candidates = {circuit.name: circuit.candidates for circuit in material.circuits}
         self._start_attempts = start_attempts
@@ -87,6 +83,7 @@ class ChildEvaluator:
         self._evaluate_deadline_s = evaluate_deadline_s
         self._memory_limit_bytes = memory_limit_bytes
         self._threads = threads
+        self._engine = engine
         self._keys_directory = keys_directory
         self._child: EvalChild | None = None
         self._closed = False
@@ -104,6 +101,11 @@ class ChildEvaluator:
     def child_rss_bytes(self) -> int:
         """Returns the most memory that the child reported."""
         return self._child.rss_bytes if self._child is not None else 0
+
+    @property
+    def engine(self) -> str:
+        """Says in a clause who evaluates in the child."""
+        return self._child.engine if self._child is not None else ""
 
     @property
     def unconfined(self) -> list[str]:
@@ -137,11 +139,18 @@ class ChildEvaluator:
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
         """Evaluates in turn. A caller that is cancelled leaves the evaluation running, because ending it would cost the child."""
+        return await self._evaluate(circuit, demand, telemetry, for_audit=False)
+
+    async def evaluate_for_audit(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
+        """Evaluates in the same way, with Concrete where that exists."""
+        return await self._evaluate(circuit, demand, telemetry, for_audit=True)
+
+    async def _evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], *, for_audit: bool) -> Evaluation:
         self._check(circuit, demand, telemetry)
         if len(self._waiting) >= EVALUATIONS_WAITING_MAX:
             raise FheUnavailable(f"{EVALUATIONS_WAITING_MAX} evaluations are waiting", hint="try again in a few seconds")
         self._stay_awake()
-        return await asyncio.shield(self._begin(self._in_turn(circuit, demand, telemetry)))
+        return await asyncio.shield(self._begin(self._in_turn(circuit, demand, telemetry, for_audit=for_audit)))
 
     def _stay_awake(self) -> None:
         """Has the child rest REST_AFTER_S from now, and no earlier."""
@@ -174,15 +183,15 @@ class ChildEvaluator:
         if not task.cancelled():
             task.exception()  # marks it as seen: its caller may be gone
 
-    async def _in_turn(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
+    async def _in_turn(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], *, for_audit: bool) -> Evaluation:
         async with self._turn:
             child = await self._ready()
             try:
-                return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
+                return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s, for_audit=for_audit)
             except FheUnavailable as error:
                 log.warning("%s; trying once more in a new evaluator", error)
                 child = await self._ready()
-                return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
+                return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s, for_audit=for_audit)
             finally:
                 self._stay_awake()
 
@@ -197,50 +206,57 @@ class ChildEvaluator:
                 vectors.check_telemetry(vector, self._key)
 
     async def _ready(self) -> EvalChild:
-        """Returns the living child of the right class, started if need be. Called in turn only."""
+        """Returns a living child that has given the known answer, started if need be. Called in turn only."""
         if self._closed:
             raise FheUnavailable("the evaluator is closed", hint="start it first")
         if self._child is not None and self._child.alive:
             return self._child
-        installed.check()
+        engines = _engines_from(self._engine)
         material = await self._read()
+        for engine in engines:
+            child = await self._spawn(material, engine)
+            if child.known in self._known_answers:
+                log.info("evaluator %d of epoch %d is ready: %s", child.pid, self.epoch, child.engine)
+                self._child, self._engine = child, engine
+                return child
+            await child.kill()
+            log.warning("the known answer of epoch %d is wrong when %s", self.epoch, child.engine)
+        raise ClassUnreachable(
+            f"this machine does not compute the known answer of epoch {self.epoch}",
+            hint="let other committee members evaluate, or hold a new ceremony; if that fails too, check this machine's memory",
+        )
+
+    async def _spawn(self, material: EpochMaterial, engine: EngineChoice) -> EvalChild:
         attempts = AsyncRetrying(
             stop=stop_after_attempt(self._start_attempts),
             wait=wait_random_exponential(multiplier=0.05, max=1.0),
-            retry=retry_if_exception_type((_WrongClass, FheUnavailable)),
+            retry=retry_if_exception_type(FheUnavailable),
+            reraise=True,
         )
         try:
-            async for attempt in attempts:
-                with attempt:
-                    self._child = await self._spawn(material)
-        except RetryError as error:
-            reason = error.last_attempt.exception()
-            if isinstance(reason, _WrongClass):
-                raise ClassUnreachable(
-                    f"no evaluator in the epoch's determinism class after {self._start_attempts} starts: {reason}",
-                    hint="this machine cannot serve this epoch: let other committee members evaluate, or hold a new ceremony",
-                ) from error
+            return await attempts(
+                EvalChild.spawn,
+                material,
+                deadline_s=self._start_deadline_s,
+                memory_limit_bytes=self._memory_limit_bytes,
+                threads=self._threads,
+                keys_directory=self._keys_directory,
+                engine=engine,
+            )
+        except FheUnavailable as error:
             raise FheUnavailable(
-                f"no evaluator stayed alive after {self._start_attempts} starts: {reason}",
+                f"no evaluator stayed alive after {self._start_attempts} starts: {error.message}",
                 hint="see the node's log for what it printed; it needs memory (MEMORY_LIMIT_BYTES)",
             ) from error
-        assert self._child is not None
-        return self._child
 
-    async def _spawn(self, material: EpochMaterial) -> EvalChild:
-        child = await EvalChild.spawn(
-            material,
-            deadline_s=self._start_deadline_s,
-            memory_limit_bytes=self._memory_limit_bytes,
-            threads=self._threads,
-            keys_directory=self._keys_directory,
-        )
-        if child.known not in self._classes:
-            await child.kill()
-            log.info("evaluator is in class %s, not the epoch's: starting another", child.known.hex()[:12])
-            raise _WrongClass(f"class {child.known.hex()[:12]}")
-        log.info("evaluator %d of epoch %d is ready, class %s", child.pid, self.epoch, child.known.hex()[:12])
-        return child
+
+def _engines_from(first: EngineChoice) -> tuple[EngineChoice, ...]:
+    """Returns ``first``, and the engines that may take over from it on this machine. Raises EvaluatorMissing."""
+    installed.check()
+    if first != "kernel":
+        installed.check_concrete("VEIL_EVALUATOR_ENGINE=concrete")
+    choices = get_args(EngineChoice)
+    return choices[choices.index(first) :] if installed.concrete_exists() else (first,)
 
 
 def _keeping(material: EpochMaterial) -> ReadAgain:

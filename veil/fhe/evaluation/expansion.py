@@ -12,8 +12,9 @@ from veil.errors import CiphertextInvalid
 from veil.fhe.circuits.keyset import LookUpSizes
 from veil.fhe.circuits.torus import Rows
 from veil.fhe.encryption.vectors import DIMENSION
-from veil.fhe.evaluation import concrete_runtime
+from veil.fhe.evaluation.engines import Engine
 from veil.fhe.evaluation.masks import SEED_BYTES, masks_of
+from veil.fhe.kernel.native import aligned
 
 
 def keyswitch_key(sizes: LookUpSizes, payload: bytes) -> Rows:
@@ -25,13 +26,13 @@ def keyswitch_key(sizes: LookUpSizes, payload: bytes) -> Rows:
     return rows
 
 
-def fourier_key(sizes: LookUpSizes, payload: bytes) -> Rows:
-    """Returns a bootstrapping key in the Fourier domain, as words. Raises CiphertextInvalid for a key of the wrong size."""
+def fourier_key(sizes: LookUpSizes, payload: bytes, engine: Engine) -> Rows:
+    """Returns a bootstrapping key as ``engine`` reads it, in words. Raises CiphertextInvalid for a key of the wrong size."""
     per_bit, size = sizes.bootstrap[0] * (sizes.polynomials + 1), sizes.polynomial_size
     total = sizes.dimension * per_bit
-    fourier = concrete_runtime.aligned(8 * total * (DIMENSION + size)).reshape(total, -1)
+    fourier = aligned(8 * total * (DIMENSION + size)).reshape(total, -1)
     for taken, masks, bodies in _ciphertexts(payload, total, mask_words=DIMENSION, body_words=size, together=per_bit):
-        concrete_runtime.to_fourier(sizes, np.concatenate((masks, bodies), axis=1), fourier[taken], bits=len(masks) // per_bit)
+        engine.to_fourier(sizes, np.concatenate((masks, bodies), axis=1), fourier[taken], bits=len(masks) // per_bit)
     return fourier
 
 

@@ -1,32 +1,32 @@
-"""Makes every evaluator choose the same Fourier plan, so that their results agree bit for bit.
+"""Makes Concrete choose the same Fourier plan and roots of unity on every machine, so that results agree bit for bit.
 
-Concrete's runtime picks one of sixteen algorithms for a transform by timing each for a few milliseconds. The choice changes the
-rounding in the last bits of every ciphertext, and on a busy machine it is a lottery. No setting fixes it, so this module gives
-the runtime a clock on which one good plan always wins: while the plans are chosen, the library's own pointer to ``clock_gettime``
-leads to a counter. Nothing else in the process sees that clock.
-
-Where that is not possible evaluation still works: the parent then starts
-evaluators until one is in the epoch's class.
+Concrete's runtime picks the algorithms of a transform by timing each for a few milliseconds, and takes 2,048 constants from the C
+library's ``sincos``. Either changes last bits, and one other bit gives an unrelated ciphertext of the same number. No setting
+fixes them. So while the plans are made, the library's own pointers lead to a clock on which one plan always wins, and to the
+roots that come with Veil. Nothing else in the process sees either.
 """
 
 import contextlib
 import ctypes
-import logging
+import math
 import mmap
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
-log = logging.getLogger(__name__)
+from veil.errors import FheUnavailable
+from veil.fhe.kernel.roots import COUNT, roots
 
 FAST_MEASUREMENTS = frozenset({4, 8})
-"""These measurements come out fast: the fifth algorithm (radix 8, decimation in frequency) for half the transform's size, and the
-whole transform built on it. Measurements 0..7 are the algorithms at half size, 8 the whole, 9..16 those at full size."""
+"""Of the library's 27 measurements these come out fast, and all others tie. Ordinary look-ups then get one step of radix 2 and
+transforms of radix 8, and wide ones radix 2 throughout. Released bytes depend on that."""
 
 FAST_NS, SLOW_NS = 5_000_000, 20_000_000
 
 _Clock = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.POINTER(ctypes.c_int64))
+_SineAndCosine = ctypes.CFUNCTYPE(None, ctypes.c_double, ctypes.POINTER(ctypes.c_double), ctypes.POINTER(ctypes.c_double))
 
 
 class _Counter:
@@ -45,21 +45,41 @@ class _Counter:
         return 0
 
 
+def _shipped_sincos(angle: float, sine: "ctypes._Pointer[ctypes.c_double]", cosine: "ctypes._Pointer[ctypes.c_double]") -> None:
+    """Concrete asks for the angles pi k / 2048 below a right angle."""
+    cosine[0], sine[0] = roots().of_twist[round(angle / (math.pi / 2) * COUNT)]
+
+
 @contextlib.contextmanager
-def pinned(library: str) -> Iterator[bool]:
-    """While this is open, the loaded ``library`` (a part of its path) chooses the pinned plan. Yields whether that is so."""
-    counter = _Clock(_Counter().read)
-    real, counting = (ctypes.cast(clock, ctypes.c_void_p).value or 0 for clock in (ctypes.CDLL(None).clock_gettime, counter))
-    pointers = list(_pointers(library, real))
+def pinned(path: Path, *, shipped_roots: bool) -> Iterator[None]:
+    """While this is open, the loaded library at ``path`` makes the pinned plans. Raises FheUnavailable where that fails."""
+    with contextlib.ExitStack() as redirections:
+        redirections.enter_context(_redirected(path, "clock_gettime", _Clock(_Counter().read)))
+        if shipped_roots:
+            redirections.enter_context(_redirected(path, "sincos", _SineAndCosine(_shipped_sincos)))
+        yield
+
+
+@contextlib.contextmanager
+def _redirected(path: Path, function: str, replacement: Any) -> Iterator[None]:
+    """While this is open, the library calls ``replacement`` in place of the C library's ``function``."""
+    real = _address(ctypes.CDLL(None)[function])
+    pointers = list(_pointers(path.name, real))
     if not pointers:
-        log.warning("the Fourier plan cannot be pinned here: evaluators will differ and be restarted until they agree")
+        raise FheUnavailable(
+            f"Concrete's library does not call {function} as expected", hint=f"remove {path.parent}, and install it again"
+        )
     try:
         for pointer in pointers:
-            _write(pointer, counting)
-        yield bool(pointers)
+            _write(pointer, _address(replacement))
+        yield
     finally:
         for pointer in pointers:
             _write(pointer, real)
+
+
+def _address(function: Any) -> int:
+    return ctypes.cast(function, ctypes.c_void_p).value or 0
 
 
 def _pointers(library: str, target: int) -> Iterator[int]:
@@ -76,5 +96,5 @@ def _write(pointer: int, target: int) -> None:
     """Stores a pointer, after making its page writable."""
     page, size = ctypes.c_void_p(pointer - pointer % mmap.PAGESIZE), ctypes.c_size_t(mmap.PAGESIZE)
     if ctypes.CDLL(None, use_errno=True).mprotect(page, size, mmap.PROT_READ | mmap.PROT_WRITE) != 0:
-        raise OSError(ctypes.get_errno(), "mprotect of the pointer to the clock")
+        raise OSError(ctypes.get_errno(), "mprotect of a pointer in Concrete's library")
     ctypes.c_uint64.from_address(pointer).value = target

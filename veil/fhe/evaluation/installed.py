@@ -1,56 +1,84 @@
-"""Checks that Zama's Concrete is installed beside Veil: members of a key committee need it, and so does a key ceremony.
+"""Checks what this machine has for evaluating: members of a key committee need it, and so does a key ceremony.
 
-It is no dependency of Veil, because Concrete's metadata asks for torch (6 GB with what that asks for), which Veil does not use.
-``evaluator.txt`` has Concrete and what it does need, with versions and hashes; `veil evaluator install` installs exactly that.
+`veil evaluator install` adds two things. Concrete's library exists for x86-64 alone. The kernel
+(:mod:`veil.fhe.kernel`) takes gcc.
 """
 
-import re
+import platform
 import sys
-from importlib import metadata
 from pathlib import Path
 
 from veil.errors import FheUnavailable
+from veil.fhe.kernel import build, instruction_sets
 
-PACKAGES = Path(__file__).with_name("evaluator.txt")
-"""This requirements file is complete: pip installs it without the dependencies that its packages name."""
+CONCRETE_PACKAGE = Path(__file__).with_name("concrete.txt")
+"""This requirements file pins the package that has the library."""
 
-IMPORTED = ("concrete-python", "pycapnp")
-"""Veil imports these of the packages."""
+CONCRETE_FOLDER = "concrete_python.libs"
+"""The package has the library in this folder. It links no Python, so that of any wheel serves every Python."""
+
+CONCRETE_LIBRARY = "libConcretelangRuntime"
 
 INSTALL = "veil evaluator install"
 
-PYTHONS = ((3, 11), (3, 12))
-"""Concrete 2.11 exists for these versions of Python; a node without it runs with later ones too."""
-
 
 class EvaluatorMissing(FheUnavailable):
-    """Concrete is not installed on this machine."""
+    """This machine lacks what evaluates, or the processor for it."""
+
+
+def concrete_home() -> Path:
+    """Returns the folder into which CONCRETE_FOLDER is unpacked."""
+    return Path(sys.prefix, "libexec", "veil", "concrete-2.11.0")
+
+
+def concrete_library() -> Path | None:
+    """Returns the library: unpacked by Veil, or else a part of the whole package in this environment."""
+    homes = (concrete_home(), *(Path(entry) for entry in sys.path if Path(entry).name == "site-packages"))
+    return next((path for home in homes for path in (home / CONCRETE_FOLDER).glob(f"{CONCRETE_LIBRARY}*.so")), None)
+
+
+def concrete_exists() -> bool:
+    """True if Zama builds Concrete for this machine's architecture."""
+    return platform.machine() == "x86_64"
+
+
+def lacks_concrete() -> bool:
+    return concrete_exists() and concrete_library() is None
+
+
+def lacks_kernel() -> bool:
+    return build.fastest_compiled() is None
 
 
 def missing() -> str:
-    """Names the packages that are missing, or have a version that evaluates otherwise; empty if there are none."""
-    wanted = dict(re.findall(r"^([\w-]+)==([^\s;]+)", PACKAGES.read_text(), re.MULTILINE))
-    return ", ".join(f"{name} {wanted[name]}" for name in IMPORTED if _version(name) != wanted[name])
+    """Names what `veil evaluator install` would add; empty if that is nothing."""
+    parts = {"Concrete's library": lacks_concrete(), "the compiled kernel": lacks_kernel()}
+    return " and ".join(name for name, is_missing in parts.items() if is_missing)
 
 
 def check() -> None:
-    """Raises EvaluatorMissing unless the packages are installed in their versions."""
-    if what := missing():
-        check_python(sys.version_info[:2])
-        raise EvaluatorMissing(f"the evaluator is not installed here: {what}", hint=f"install it with `{INSTALL}`")
+    """Raises EvaluatorMissing unless this machine can evaluate. Where Concrete exists, the kernel does not run without it."""
+    check_processor()
+    if lacks_concrete() if concrete_exists() else lacks_kernel():
+        raise EvaluatorMissing(f"the evaluator is not installed here: {missing()}", hint=f"install it with `{INSTALL}`")
 
 
-def check_python(version: tuple[int, int]) -> None:
-    """Raises EvaluatorMissing if Concrete cannot be installed for this version of Python."""
-    if version not in PYTHONS:
+def check_processor() -> None:
+    """Raises EvaluatorMissing for a processor on which neither engine runs."""
+    if instruction_sets.of_processor():
+        return
+    if concrete_exists():
         raise EvaluatorMissing(
-            f"the evaluator, Zama's Concrete, is not available for Python {version[0]}.{version[1]}",
-            hint="install Veil in an environment of Python 3.12 or 3.11",
+            "this processor lacks AVX2 or FMA, which the evaluator needs",
+            hint="give a virtual machine the host's processor (QEMU: -cpu host, Proxmox: the type host), or use a newer machine",
         )
+    raise EvaluatorMissing(f"the evaluator does not run on {platform.machine()}", hint="use a machine with x86-64 or arm64")
 
 
-def _version(name: str) -> str:
-    try:
-        return metadata.version(name)
-    except metadata.PackageNotFoundError:
-        return ""
+def check_concrete(purpose: str) -> None:
+    """Raises EvaluatorMissing unless Concrete runs here. ``purpose`` says what needs it."""
+    check()
+    if not concrete_exists():
+        raise EvaluatorMissing(
+            f"{purpose} needs Concrete, which exists for x86-64 alone", hint="use a machine with x86-64 for it"
+        )

@@ -3,7 +3,7 @@
 The pages of a mapped file belong to the kernel's cache. It gives them to any program that needs memory, and reads them again
 when the evaluator does. The file has no name, so nothing else opens it and it is gone with the process.
 
-The files are in the node's directory: 123 MB with ``plain``, and 370 MB with ``flooded``. The evaluator leaves their pages to the
+The files are in the node's directory: 178 MB with ``plain``, and 618 MB with ``flooded``. The evaluator leaves their pages to the
 cache ten seconds after its last use, and reads them again when a round opens. Where the files would leave less than 1 GiB of the
 disk, the keys stay in memory.
 """

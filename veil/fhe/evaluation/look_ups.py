@@ -1,82 +1,55 @@
-"""Looks ciphertexts up in tables under an epoch's evaluation keys, one on each thread at a time."""
+"""Looks ciphertexts up in tables with one engine, which gets an equal part of the rows on each thread."""
 
-import os
-from collections.abc import Iterable
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import BinaryIO
 
 import numpy as np
 
 from veil.errors import CiphertextInvalid
-from veil.fhe.circuits import keyset
 from veil.fhe.circuits.keyset import LookUpSizes
-from veil.fhe.circuits.spec import Parameters
 from veil.fhe.circuits.torus import Rows
 from veil.fhe.encryption.vectors import DIMENSION
-from veil.fhe.evaluation import concrete_runtime, expansion
+from veil.fhe.evaluation.centring import centred
+from veil.fhe.evaluation.engines import Engine
 from veil.fhe.evaluation.key_file import ExpandedKey
-from veil.fhe.values import SeededKey, seeded_keys
-
-KEYS_MAX = 4
-"""An epoch has at most this many evaluation keys."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Kind:
-    """Holds the keys of one kind of look-up."""
+class KeyPair:
+    """Holds the keys of one kind of look-up. Engines share ``switch``, and each has its own form of ``bootstrap``."""
 
     sizes: LookUpSizes
-    bootstrap: ExpandedKey
     switch: ExpandedKey
+    bootstrap: ExpandedKey
 
 
-class EvaluationKeys:
-    """Implements LookUps. Expanded keys that are in ``files`` take no memory after :meth:`rest`."""
+class EngineLookUps:
+    """Implements LookUps. ``keys`` has the ordinary kind, and then the wide one if there is one."""
 
-    def __init__(self, serialized: bytes, parameters: Parameters, *, files: Iterable[BinaryIO] = (), threads: int = 0) -> None:
-        """With no ``threads`` there is one for each core. Raises CiphertextInvalid for keys that this release does not state."""
-        bootstrap, switch = seeded_keys(serialized)
-        self._seeded = list(zip(_stated(parameters, bootstrap, switch), bootstrap, switch, strict=True))
-        self._files = iter(files)
-        self._kinds: list[_Kind] = []
-        self._threads = ThreadPoolExecutor(threads or len(os.sched_getaffinity(0)), "look-up")
+    def __init__(self, engine: Engine, keys: Sequence[KeyPair], *, threads: int, centres: bool) -> None:
+        self.keys = keys
+        self._engine = engine
+        self._threads = threads
+        self._centres = centres
+        self._pool = ThreadPoolExecutor(threads, "look-up")
 
     def look_up(self, rows: Rows, entries: Rows, *, wide: bool = False) -> Rows:
-        """The first call expands the keys. Raises CiphertextInvalid for rows or keys of the wrong size."""
+        """Raises CiphertextInvalid for rows of the wrong size."""
         if rows.shape[1:] != (DIMENSION + 1,):
             raise CiphertextInvalid(f"ciphertext rows of shape {rows.shape}", hint="check the epoch's public key")
-        kind = self._expanded()[wide]
-        table = polynomial(entries, kind.sizes.polynomial_size)
+        keys = self.keys[wide]
+        sizes, table = keys.sizes, polynomial(entries, keys.sizes.polynomial_size)
 
-        def one(row: Rows) -> Rows:
-            small = concrete_runtime.switched(kind.sizes, kind.switch.words, row)
-            return concrete_runtime.bootstrapped(kind.sizes, kind.bootstrap.words, small, table)
+        def look_up_part(part: Rows) -> Rows:
+            switched = self._engine.switch(sizes, keys.switch.words, self._for_rounding(part, sizes.switched_bits))
+            return self._engine.bootstrap(sizes, keys.bootstrap.words, self._for_rounding(switched, sizes.rotated_bits), table)
 
-        return np.stack(list(self._threads.map(one, np.ascontiguousarray(rows, dtype=np.uint64))))
+        parts = np.array_split(np.ascontiguousarray(rows, dtype=np.uint64), min(self._threads, len(rows)))
+        return np.concatenate(list(self._pool.map(look_up_part, parts)))
 
-    def rest(self) -> None:
-        for kind in self._kinds:
-            kind.bootstrap.rest()
-            kind.switch.rest()
-
-    def wake(self) -> None:
-        for kind in self._kinds:
-            kind.bootstrap.wake()
-            kind.switch.wake()
-
-    def _expanded(self) -> list[_Kind]:
-        if self._seeded:
-            self._kinds = [
-                _Kind(
-                    sizes,
-                    ExpandedKey(expansion.fourier_key(sizes, bootstrap.payload), next(self._files, None)),
-                    ExpandedKey(expansion.keyswitch_key(sizes, switch.payload), next(self._files, None)),
-                )
-                for sizes, bootstrap, switch in self._seeded
-            ]
-            self._seeded = []
-        return self._kinds
+    def _for_rounding(self, rows: Rows, kept_bits: int) -> Rows:
+        return centred(rows, kept_bits) if self._centres else rows
 
 
 def polynomial(entries: Rows, size: int) -> Rows:
@@ -87,15 +60,3 @@ def polynomial(entries: Rows, size: int) -> Rows:
     box = size // len(entries)
     boxes = np.repeat(entries, box)
     return np.concatenate((boxes[box // 2 :], -boxes[: box // 2]))
-
-
-def _stated(parameters: Parameters, bootstrap: list[SeededKey], switch: list[SeededKey]) -> tuple[LookUpSizes, ...]:
-    """Returns the sizes of the security level whose dimensions the keys have. Nothing else of their description is read."""
-    found = [key.params["inputLweDimension"] for key in bootstrap], [key.params["outputLweDimension"] for key in switch]
-    for security in keyset.DIMENSIONS:
-        stated = keyset.look_ups(parameters, security)
-        if found == ([sizes.dimension for sizes in stated],) * 2:
-            return stated
-    raise CiphertextInvalid(
-        f"the evaluation keys are not those of the parameter set {parameters!r}", hint="update Veil, or hold a new key ceremony"
-    )

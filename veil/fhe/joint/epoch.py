@@ -14,9 +14,9 @@ from veil.fhe.encoding import Encoding
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.joint.parts import JointKeys
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
-from veil.fhe.keys.known_answer import common_class, known_input, right_bits
+from veil.fhe.keys.known_answer import known_input, right_bits
 from veil.fhe.material import EpochMaterial
-from veil.types import Digest, Epoch, Secret
+from veil.types import Epoch, Secret
 
 
 def decryptions_of(plan: CeremonyPlan, dealers: int) -> int:
@@ -52,12 +52,6 @@ def material_of_keys(plan: CeremonyPlan, encoding: Encoding, keys: JointKeys, de
         flooding_bits=flooding.flooding_bits(plan.parameters, plan.members, plan.threshold, dealers),
         max_decryptions=decryptions_of(plan, dealers),
     )
-
-
-async def known_answer(material: EpochMaterial) -> tuple[Digest, bytes]:
-    """Evaluates the known input on this machine, and returns the class and the result. Raises FheUnavailable,
-    DeadlineExceeded."""
-    return await common_class(material)
 
 
 def known_partial(share: Secret, result: bytes, dealers: int) -> bytes:

@@ -50,12 +50,12 @@ async def hold_ceremony(
     Raises ConfigInvalid unless 1 <= threshold <= members < 2 * threshold; EvaluatorMissing without Concrete; FheUnavailable when
     the epoch would not work.
     """
-    installed.check()
+    installed.check_concrete("a single dealer")
     plan = make_plan(epoch, len(committee), threshold, circuits, parameters)
     keys = [(one_time_keys or {}).get(peer) or sealing_key_of(peer) for peer in committee]
     request = [msgspec.json.encode(plan), (encoding or default_encoding()).to_json(), *keys]
     answer = await answer_of("veil.fhe.keys.dealer", request, deadline_s=dealer.DEADLINE_S)
     material = EpochMaterial.from_bytes(answer[0])
     known = material.classes[0].hex()[:12]
-    log.info("epoch %d: %d of %d, %d circuits, class %s", epoch, threshold, len(committee), len(material.circuits), known)
+    log.info("epoch %d: %d of %d, %d circuits, known answer %s", epoch, threshold, len(committee), len(material.circuits), known)
     return CeremonyResult(material, tuple(answer[1:]))

@@ -1,9 +1,8 @@
 """The dealer of a key ceremony (``python -m veil.fhe.keys.dealer``) holds all shares for a moment, and gives out sealed ones.
 
 A child of its own makes the keys and deals; the secret key dies with it. The dealer is trusted for that moment: an
-attacker who reads its memory then has all shares, so it allows neither debuggers nor core files. It starts a few evaluators to
-find the determinism class that is most common on this machine, and decrypts the known answer with the fresh shares: an epoch that
-does not work is not published.
+attacker who reads its memory then has all shares, so it allows neither debuggers nor core files. It has the known input
+evaluated, and decrypts the answer with the fresh shares: an epoch that does not work is not published.
 """
 
 import asyncio
@@ -18,6 +17,7 @@ from veil.errors import FheUnavailable, VeilError
 from veil.fhe import frames
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encoding import parse_encoding
 from veil.fhe.keys import known_answer
 from veil.fhe.material import EpochMaterial
 from veil.fhe.one_answer import answer_of
@@ -56,7 +56,7 @@ async def deal(plan: bytes, encoding: bytes, keys: Sequence[bytes]) -> list[byte
     """Returns the epoch's material, then each member's share, sealed to its key. Raises FheUnavailable, DeadlineExceeded."""
     dealt = await answer_of("veil.fhe.keys.ceremony_child", [plan, encoding], deadline_s=KEYS_DEADLINE_S)
     material, shares = EpochMaterial.from_bytes(dealt[0]), [Secret(share) for share in dealt[1:]]
-    known, result = await known_answer.common_class(material)
+    known, result = await known_answer.known_answer(material)
     _prove(material, shares, result)
     material = dataclasses.replace(material, classes=(known,))
     boxes = [SealedBox(PublicKey(key)).encrypt(share.reveal()) for key, share in zip(keys, shares, strict=True)]
@@ -66,7 +66,8 @@ async def deal(plan: bytes, encoding: bytes, keys: Sequence[bytes]) -> list[byte
 def _prove(material: EpochMaterial, shares: Sequence[Secret], result: bytes) -> None:
     """Raises FheUnavailable unless the quorum of the last members decrypts the known answer to what it must be."""
     members = list(range(material.members - material.threshold + 1, material.members + 1))
-    partials = {member: ThresholdDecryptor(shares[member - 1]).partial(result, members) for member in members}
+    revision = parse_encoding(material.encoding).revision
+    partials = {member: ThresholdDecryptor(shares[member - 1], revision).partial(result, members) for member in members}
     bits = ThresholdCombiner(material.public_key, material.threshold).open(result, members, partials).bits
     if bits != known_answer.right_bits(material):
         raise FheUnavailable("the new epoch's keys decide wrongly", hint="run the fhe tests on this machine")

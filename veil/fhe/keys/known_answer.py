@@ -1,30 +1,22 @@
 """Runs a known-answer test on a new key epoch, so that a ceremony publishes no epoch that does not work.
 
-The question's encryption is the epoch's *known input*. The digest of its result is the determinism class of an evaluator.
+The question's encryption is the epoch's *known input*. An evaluator is used only if it gives the same result.
 """
 
-from collections import Counter
-
-from veil.errors import FheUnavailable
 from veil.fhe import frames
 from veil.fhe.circuits import clear
 from veil.fhe.encoding import FINER_SHIFT, Encoding, Table, parse_encoding
 from veil.fhe.encryption import selection
 from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation import evaluator
+from veil.fhe.evaluation import evaluator, installed
 from veil.fhe.evaluation.evalchild import EvalChild
 from veil.fhe.levels import FINER_LEVELS, LEFT_OVER_LEVELS
 from veil.fhe.material import EpochMaterial
+from veil.fhe.ports import EngineChoice
 from veil.types import Digest, Figures
 
-CLASS_PROBES = 5
-"""At most this many evaluators are started to find the common class: one is enough where the Fourier plan is pinned."""
-
-CLASS_MAJORITY = 2
-"""No more evaluators are started once this many agree."""
-
-DEADLINE_S = CLASS_PROBES * (evaluator.START_DEADLINE_S + evaluator.EVALUATE_DEADLINE_S)
-""":func:`common_class` takes at most this long."""
+DEADLINE_S = evaluator.START_DEADLINE_S + evaluator.EVALUATE_DEADLINE_S
+""":func:`known_answer` takes at most this long."""
 
 
 def known_question(encoding: Encoding, candidates: int) -> tuple[tuple[int, ...], list[Table]]:
@@ -57,26 +49,12 @@ def right_bits(material: EpochMaterial) -> list[int]:
     return clear.reference(spec, tables, slots)
 
 
-async def common_class(material: EpochMaterial) -> tuple[Digest, bytes]:
-    """Returns the class that most of a few evaluators are in, and that class's known answer. Raises FheUnavailable,
-    DeadlineExceeded."""
-    seen: Counter[Digest] = Counter()
-    results: dict[Digest, bytes] = {}
-    demand, *telemetry = frames.unpack(material.known_input)
-    for _ in range(CLASS_PROBES):
-        child = await EvalChild.spawn(
-            material, deadline_s=evaluator.START_DEADLINE_S, memory_limit_bytes=evaluator.MEMORY_LIMIT_BYTES
-        )
-        try:
-            if child.known not in results:
-                done = await child.evaluate(material.circuits[0].name, demand, telemetry, evaluator.EVALUATE_DEADLINE_S)
-                if done.digest != child.known:
-                    raise FheUnavailable("an evaluator does not agree with itself", hint="the machine's memory may be faulty")
-                results[child.known] = done.result
-            seen[child.known] += 1
-        finally:
-            await child.kill()
-        if child.pinned or seen[child.known] >= CLASS_MAJORITY:
-            break
-    (known, _), *_ = seen.most_common()
-    return known, results[known]
+async def known_answer(material: EpochMaterial) -> tuple[Digest, bytes]:
+    """Returns the digest of the known input's result, and that result: Concrete's, where that exists.
+
+    Raises FheUnavailable, DeadlineExceeded.
+    """
+    engine: EngineChoice = "concrete" if installed.concrete_exists() else "kernel"
+    child = await EvalChild.spawn(material, deadline_s=DEADLINE_S, memory_limit_bytes=evaluator.MEMORY_LIMIT_BYTES, engine=engine)
+    await child.kill()
+    return child.known, child.known_answer

@@ -20,20 +20,6 @@ struct Modulus {
   }
 }
 
-struct Keyset {
-  server @0 :AnyPointer;
-  client @1 :ClientKeyset;
-}
-
-struct ClientKeyset { lweSecretKeys @0 :List(LweSecretKey); }
-
-struct LweSecretKey {
-  info @0 :LweSecretKeyInfo;
-  payload @1 :Payload;
-}
-
-struct LweSecretKeyInfo { id @0 :UInt32; }
-
 struct EvaluationKeyset {
   lweBootstrapKeys @0 :List(BootstrapKey);
   lweKeyswitchKeys @1 :List(KeyswitchKey);

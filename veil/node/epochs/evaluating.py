@@ -1,6 +1,6 @@
 """A committee member keeps its evaluator running, or abstains where it cannot have one.
 
-A machine whose evaluator gives other bits than the epoch's determinism classes cannot take part in decisions: its partial would
+A machine whose evaluator gives other bits than the epoch's known answer cannot take part in decisions: its partial would
 belong to another ciphertext. Such a member withholds, and stays candidate and coordinator. It tries again from time to time,
 because what was missing may have been memory; meanwhile its condition says why.
 """
@@ -16,7 +16,7 @@ from veil.node.conditions.health import ConditionVerdict
 log = logging.getLogger(__name__)
 
 EVALUATOR_RETRY_S = 300.0
-"""Before an evaluator that could not be had is tried for again: a dozen starts cost a minute of one core."""
+"""Before an evaluator that could not be had is tried for again: a start with each engine costs ten seconds of one core."""
 
 BUSY_RETRY_S = 10.0
 """The same after the first attempt that the machine had no time or memory for; doubled each time, up to EVALUATOR_RETRY_S."""
@@ -56,8 +56,10 @@ class MemberEvaluator:
         if not self.pid:
             return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being restarted")
         if gaps := "; ".join(self.child.unconfined):
-            return ConditionVerdict(True, "InClass", f"the evaluator works, but this machine does not confine it fully: {gaps}")
-        return ConditionVerdict(True, "InClass")
+            return ConditionVerdict(
+                True, "InClass", f"{self.child.engine}, but this machine does not confine the evaluator fully: {gaps}"
+            )
+        return ConditionVerdict(True, "InClass", self.child.engine)
 
     async def keep_running(self) -> None:
         """Starts a child that is not there, unless an attempt has failed lately. Failing is no error here.

@@ -16,10 +16,12 @@ from veil.ceremony.sealing_keys import SealingKeys
 from veil.errors import ConfigInvalid, FheUnavailable, NotFound, StorageUnavailable, Unavailable, Untrusted, WireInvalid
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encoding import parse_encoding
 from veil.fhe.encryption import publickey
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.material import EpochMaterial
+from veil.fhe.ports import EngineChoice
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.node.conditions.health import ConditionVerdict
@@ -85,7 +87,7 @@ class LoadedEpoch:
 class EpochLoader:
     """Makes :class:`LoadedEpoch` of what the chain names. ``on_claim`` is called when the registry has to be told something."""
 
-    # Many arguments: the node's parts, and two of its settings.
+    # Many arguments: the node's parts, and three of its settings.
     def __init__(
         self,
         *,
@@ -97,6 +99,7 @@ class EpochLoader:
         claims: ShareClaims,
         public_key_file: Path | None,
         evaluator_threads: int,
+        evaluator_engine: EngineChoice,
         on_claim: Callable[[], None],
     ) -> None:
         self._identity = identity
@@ -108,6 +111,7 @@ class EpochLoader:
         self._claims = claims
         self._public_key_file = public_key_file
         self._threads = evaluator_threads or None
+        self._engine = evaluator_engine
         self._on_claim = on_claim
 
     async def load(self, row: EpochRow) -> LoadedEpoch:
@@ -128,7 +132,8 @@ class EpochLoader:
         self._claim(Epoch(epoch.epoch))
         member = await self._member(epoch)
         self._keep(Epoch(epoch.epoch), share)
-        parts = replace(parts, decryptor=ThresholdDecryptor(share))
+        encoding = parse_encoding(await self._fetch(Digest(epoch.encoding), KEYS_FETCH_TIMEOUT_S))
+        parts = replace(parts, decryptor=ThresholdDecryptor(share, encoding.revision))
         await member.keep_running()
         return LoadedEpoch(replace(parts, evaluator=member.usable), member)
 
@@ -152,7 +157,9 @@ class EpochLoader:
                 hint="the node publishes it by itself; the operator's account needs funds for the transaction",
             )
         read_again, directory = partial(self._material, epoch), self._keys_directory
-        return MemberEvaluator(ChildEvaluator(material, read_again=read_again, keys_directory=directory, threads=self._threads))
+        return MemberEvaluator(
+            ChildEvaluator(material, read_again=read_again, keys_directory=directory, threads=self._threads, engine=self._engine)
+        )
 
     async def _material(self, epoch: KeyEpoch) -> EpochMaterial:
         blobs = {wanted: await self._fetch(wanted, KEYS_FETCH_TIMEOUT_S) for wanted in material_digests(epoch)}

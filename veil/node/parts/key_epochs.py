@@ -44,6 +44,7 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
         claims=claims,
         public_key_file=settings.public_key_file,
         evaluator_threads=settings.evaluator_threads,
+        evaluator_engine="concrete" if settings.evaluator_engine == "concrete" else "kernel",
         on_claim=partial(circles.wake, Duty.MEMBERSHIP),
     )
     gate = EpochGate(

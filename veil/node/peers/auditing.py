@@ -213,7 +213,7 @@ class Auditing:
             if demand is None:
                 raise DigestMismatch("the workload's demand is not the one that the opening names, or its proof is invalid")
             async with self._evaluating:
-                return sha256(places.lot + (await parts.evaluator.evaluate(opened.circuit, demand, telemetry)).result)
+                return sha256(places.lot + (await parts.evaluator.evaluate_for_audit(opened.circuit, demand, telemetry)).result)
         except VeilError as error:
             gaps["evaluation"] = error.message
             return None

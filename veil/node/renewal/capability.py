@@ -8,8 +8,7 @@ from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
 from veil.ceremony.unattended.process import deal_in_child
 from veil.chain.later_blocks import LaterBlocks
 from veil.chain.ports import Finality
-from veil.fhe.circuits.spec import Parameters
-from veil.fhe.evaluation.probe import Reachable, reachable_classes
+from veil.fhe.evaluation import installed
 from veil.members_chain.status import ask_for_block
 from veil.mesh.ports import Handler
 from veil.node.conditions.health import Condition
@@ -54,8 +53,8 @@ class RenewalCapability(Capability):
 class _ThisMachine:
     node: CoreParts
 
-    async def probe(self, parameters: Parameters) -> Reachable:
-        return await reachable_classes(parameters)
+    def check_evaluator(self) -> None:
+        installed.check()
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
         chain, level = self.node.base.chain, Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from veil import __version__
 from veil.ceremony.joint.limits import DEALERS_MAX, RUNS_DEFAULT
-from veil.ceremony.keyplan import ENCODING, KeyPlan
+from veil.ceremony.keyplan import ENCODING, KeyPlan, revised
 from veil.errors import Refused
 from veil.fhe.encoding import Encoding
 from veil.node.epochs.quorum import hands_over
@@ -17,6 +17,7 @@ from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Address, PeerId
 from veil.wire.codec import digest
+from veil.wire.compatibility import ANY_VERSION, Release
 from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, TwinKeyEpoch, allows_twins, dealers_of
 from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, RenewalPlan
@@ -37,6 +38,7 @@ class PlanFacts(NamedTuple):
     number: int
     members: Mapping[PeerId, NodeRow]
     organisation_of: OrganisationOf
+    least_version: Release = ANY_VERSION
 
 
 class CommitteeSeats(NamedTuple):
@@ -128,7 +130,7 @@ def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> Renew
         runs=TWIN_RUNS if allows_twins(dealers, *seats) else runs,
         profiles=tuple(dict.fromkeys(circuit.profile for circuit in choosing)),
         candidates=tuple(sorted({circuit.candidates for circuit in choosing})),
-        sizes=ENCODING.resized(facts.encoding.resources, facts.encoding.reference).to_json(),
+        sizes=revised(ENCODING.resized(facts.encoding.resources, facts.encoding.reference), facts.least_version).to_json(),
     )
 
 

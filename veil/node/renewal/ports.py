@@ -4,8 +4,6 @@ from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
 from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
-from veil.fhe.circuits.spec import Parameters
-from veil.fhe.evaluation.probe import Reachable
 from veil.types import Epoch, PeerId
 from veil.wire.nodes import KeyEpoch
 
@@ -22,10 +20,10 @@ class OwnKeys(NamedTuple):
 
 
 class RenewalMachine(Protocol):
-    """Does what takes child processes."""
+    """Does what takes this machine's programs."""
 
-    async def probe(self, parameters: Parameters) -> Reachable:
-        """Returns this machine's determinism classes. Raises Unavailable."""
+    def check_evaluator(self) -> None:
+        """Raises Unavailable unless this machine can evaluate."""
         ...
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:

@@ -27,6 +27,7 @@ from veil.types import Digest, PeerId
 from veil.wire.codec import digest, encode
 from veil.wire.dealers import decode_epoch
 from veil.wire.peers.key_renewal import BegunRenewal, MembershipTerms, RenewalPlan, RenewalStatus, StandingConsent
+from veil.wire.policy import least_version_in
 
 log = logging.getLogger(__name__)
 
@@ -133,7 +134,8 @@ class KeyRenewer:
                 f"next{fewer}"
             )
         number, seats = next_number(self._member.projection, None), oldest_organisations(self._seats)
-        return await self._follow(await self._kept_plan(b"") or first_plan(_key_plan(terms.plan), number, seats), None)
+        wanted = _key_plan(terms.plan).for_cluster(least_version_in(self._member.projection.policy()))
+        return await self._follow(await self._kept_plan(b"") or first_plan(wanted, number, seats), None)
 
     async def _follow(self, plan: RenewalPlan, keys: OwnKeys | None) -> ConditionVerdict:
         seat, projection = self._seat, self._member.projection
@@ -188,7 +190,14 @@ class KeyRenewer:
         projection = self._member.projection
         encoding = parse_encoding(await self._member.mesh.get(Digest(keys.active.encoding)))
         number = prepared.epoch if (prepared := projection.next_epoch()) else next_number(projection, None)
-        facts = PlanFacts(keys.active, encoding, number, projection.members(), partial(organisation_in, projection))
+        facts = PlanFacts(
+            keys.active,
+            encoding,
+            number,
+            projection.members(),
+            partial(organisation_in, projection),
+            least_version_in(projection.policy()),
+        )
         return next_plan(facts, lambda _: oldest_organisations(seats_in(projection))) if self._seats else next_plan(facts)
 
     def _are_members(self, peers: tuple[bytes, ...]) -> bool:

@@ -65,10 +65,11 @@ class OwnSeat:
             return verdicts.waits(lack)
         self.ledger.note_report(plan)
         if plan not in self._reported:
-            found, number = await self._machine.probe(plan.parameters), Epoch(plan.epoch)
+            self._machine.check_evaluator()
+            number = Epoch(plan.epoch)
             sealing = (number, SealingKeys(self._directory).make(number))
-            self._reported = {plan: sign_report(self._member.identity, self._member.cluster, found, sealing)}
-        if lack := statuses.lack("a class report with a one-time key (`veil why keys` there)", statuses.has_report):
+            self._reported = {plan: sign_report(self._member.identity, self._member.cluster, plan.parameters, sealing)}
+        if lack := statuses.lack("a report with a one-time key (`veil why keys` there)", statuses.has_report):
             return verdicts.waits(lack)
         reports = tuple(statuses.heard[peer].report for peer in plan.committee)
         shutil.rmtree(self.ledger.out, ignore_errors=True)

@@ -47,6 +47,7 @@ class CeremonyTerms(Message, frozen=True, tag="veil/ceremony-terms.1"):
     committee: PerMember
     sealing_keys: PerMember
     determinism_class: Bytes32
+    """A constant of the parameter set (:data:`veil.ceremony.committee.PROBE_RESULTS`)."""
     circuits: Annotated[tuple[tuple[Word, Bytes32], ...], Meta(max_length=120)]
     """The name of each circuit, and the digest of the specification of its keys."""
 

@@ -9,8 +9,10 @@ pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
 MATERIAL = """
 import sys
+from veil.fhe.evaluation.engines import load_engines
 from veil.fhe.material import EpochMaterial
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
+engines = load_engines()
 """
 
 ALONE = """
@@ -18,7 +20,7 @@ from veil.fhe import frames
 from veil.fhe.evaluation.epoch_circuits import EpochCircuits
 
 demand, *telemetry = frames.unpack(material.known_input)
-EpochCircuits(material).evaluate(material.circuits[0].name, demand, telemetry)
+EpochCircuits(material, engines).evaluate(material.circuits[0].name, demand, telemetry)
 assert not {"concrete.fhe", "mlir", "scipy", "networkx", "z3"} & set(sys.modules)
 """
 
@@ -28,17 +30,17 @@ from veil.errors import CiphertextInvalid
 from veil.fhe import values
 from veil.fhe.circuits import keyset
 from veil.fhe.evaluation import expansion
-from veil.fhe.evaluation.look_ups import EvaluationKeys
+from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
 
 (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
 (sizes,) = keyset.look_ups("plain", keyset.security_of(material.circuits))
-for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
+for expand, key, *engine in ((expansion.fourier_key, bootstrap, engines.fast), (expansion.keyswitch_key, keyswitch)):
     with pytest.raises(CiphertextInvalid, match="not as large"):
-        expand(sizes, key.payload[:-8])
+        expand(sizes, key.payload[:-8], *engine)
 with pytest.raises(CiphertextInvalid, match="not those of the parameter set"):
-    EvaluationKeys(material.evaluation_keys, "flooded")
+    EvaluationKeys(material.evaluation_keys, "flooded", engines)
 with pytest.raises(CiphertextInvalid, match="rows of shape"):
-    EvaluationKeys(material.evaluation_keys, "plain").look_up(np.zeros((1, 2048), np.uint64), np.zeros(16, np.uint64))
+    EvaluationKeys(material.evaluation_keys, "plain", engines).look_up(np.zeros((1, 2048), np.uint64), np.zeros(16, np.uint64))
 """
 
 

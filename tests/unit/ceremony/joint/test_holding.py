@@ -11,13 +11,11 @@ from veil.ceremony.joint.holding import JointRequest, hold_jointly, runs_of
 from veil.ceremony.joint.limits import RUNS_DEFAULT, RUNS_MAX
 from veil.ceremony.keyplan import KeyPlan
 from veil.errors import InvalidInput
-from veil.fhe.evaluation.probe import Reachable
-from veil.types import Digest, Epoch
+from veil.types import Epoch
 from veil.wire.dealers import TWIN_RUNS
 
 PEERS = [identity.peer_id for identity in IDENTITIES]
 PLAN = KeyPlan(threshold=2, parameters="plain", candidates=(2,))
-CLASS = Digest(bytes(32))
 OF_MEMBERS = JointRequest(plan=PLAN, committee=COMMITTEE, epoch=Epoch(1), dealers=dict.fromkeys(PEERS[:3], "one"))
 
 
@@ -36,9 +34,8 @@ OF_MEMBERS = JointRequest(plan=PLAN, committee=COMMITTEE, epoch=Epoch(1), dealer
 async def test_an_impossible_request_is_refused(tmp_path: Path, change: dict[str, Any], words: str) -> None:
     anna = DealersTable(tmp_path, 2).dealers[0]
     request = JointRequest(plan=PLAN, committee=COMMITTEE, epoch=Epoch(1), dealers={PEERS[0]: "anna", PEERS[1]: "bert"})
-    reachable = Reachable(parameters="plain", inputs=CLASS, classes=(CLASS,), pinned=True)
     with pytest.raises(InvalidInput, match=words):
-        await hold_jointly(replace(request, **change), anna.site, reachable=reachable, out=anna.out)
+        await hold_jointly(replace(request, **change), anna.site, out=anna.out)
     assert not anna.posts
     assert not anna.site.directory.exists()
 

@@ -34,7 +34,7 @@ DIFFERENCES: dict[str, tuple[Any, str]] = {
     "encoding": (OTHER, "a plan with other sizes"),
     "committee": (tuple(one.peer_id for one in IDENTITIES[2::-1]), "the committee cleo, bert, anna, not anna, bert, cleo"),
     "sealing_keys": ((OTHER,) * 3, "a committee file with another entry of anna, bert, cleo"),
-    "determinism_class": (OTHER, "a machine of the determinism class 787878787878"),
+    "determinism_class": (OTHER, "circuits for keys of other sizes"),
     "circuits": ((("default-top-1-of-4", OTHER),), "circuits for keys of other sizes"),
 }
 

@@ -12,7 +12,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.unit.ceremony.joint.toy import ToyMathematics
-from veil.ceremony.committee import Committee
+from veil.ceremony.committee import PROBE_RESULTS, Committee
 from veil.ceremony.joint.attempt import CeremonyAttempt
 from veil.ceremony.joint.court import CeremonyCourt
 from veil.ceremony.joint.failures import DealerCheated
@@ -32,7 +32,10 @@ PATIENCE_S = 1.5
 NAMES = ("anna", "bert", "cleo", "dora", "emil")
 IDENTITIES = sorted((Identity(Secret(bytes([n]) * 32)) for n in range(5)), key=lambda identity: identity.peer_id)
 COMMITTEE = Committee(
-    tuple(ClassReport(peer=one.peer_id, parameters="plain", inputs=bytes(32), classes=(bytes(32),)) for one in IDENTITIES[:3])
+    tuple(
+        ClassReport(peer=one.peer_id, parameters="plain", inputs=bytes(32), classes=(PROBE_RESULTS["plain"],))
+        for one in IDENTITIES[:3]
+    )
 )
 
 DRAWING_WRITES = 4

@@ -70,7 +70,7 @@ def test_wrong_options_are_refused_before_the_node_is_asked(options: str, said: 
 def test_a_machine_without_the_evaluator_is_told_to_install_it(
     options: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(installed, "missing", lambda: "pycapnp")
+    monkeypatch.setattr(installed, "lacks_concrete", lambda: True)
     assert run(["key", "ceremony", "--dir", "nowhere", *options.split()]) == 2
     assert "the evaluator" in capsys.readouterr().err
 

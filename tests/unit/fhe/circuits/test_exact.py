@@ -50,6 +50,8 @@ def rows_of(phases: Sequence[int], mask_words: int = 0) -> Rows:
 
 def run(spec: CircuitSpec, levels: Sequence[int], drawn: int, parameters: Parameters = "plain") -> list[float]:
     bits = programs.run(spec, parameters, Numbers(rows_of(levels), LoadedDice(drawn=drawn)))
+    revised = programs.run(spec, parameters, Numbers(rows_of(levels), LoadedDice(drawn=drawn)), revision=2)
+    assert np.array_equal(bits.rows, revised.rows)
     return (bits.rows[:, -1] / OUTPUT_STEP).tolist()
 
 
@@ -136,3 +138,19 @@ def test_other_circuits_cannot_be_exact(key: tuple) -> None:
 def test_a_ceremony_asks_a_question_that_has_one_answer() -> None:
     slots, tables = known_question(ENCODING, 16)
     assert len(clear.references(exact_of(16)[0], tables, slots)) == 1
+
+
+@pytest.mark.parametrize(("candidates", "fewer"), [(4, 2), (5, 3), (16, 8), (64, 32)])
+def test_revision_2_leaves_out_the_look_ups_before_wide_ones(candidates: int, fewer: int) -> None:
+    spec = CircuitSpec("default", "choose", candidates, exact=True)
+    for parameters, saved in (("flooded", fewer), ("plain", 0)):
+        keys = LoadedDice()
+        programs.run(spec, parameters, Numbers(rows_of([0] * candidates), keys), revision=2)
+        assert keys.ordinary == lookups(spec, parameters, 2) == lookups(spec, parameters) - saved
+
+
+def test_only_a_cluster_without_older_nodes_gets_revision_2() -> None:
+    plan = KeyPlan(threshold=2)
+    assert plan.for_cluster((0, 9, 0)).encoding.revision == 2
+    assert b"revision" not in plan.for_cluster((0, 8, 0)).encoding.to_json()
+    assert KeyPlan(threshold=2, seals_marks=False).for_cluster((0, 9, 0)).encoding.revision == 1

@@ -130,10 +130,11 @@ def test_the_budget_follows_the_largest_result(members: int, threshold: int, wit
 @pytest.mark.parametrize(("members", "threshold"), [(3, 2), (5, 3), (7, 4), (20, 11)])
 def test_finding_the_key_is_far_less_likely_than_telling_views_apart(members: int, threshold: int) -> None:
     bits = 17 * max_decryptions("flooded", members, threshold, 17)
-    carries = bits * flooding.openings(members, threshold) * flooding.CARRY_DISTANCE
+    carries = bits * flooding.openings(members, threshold) * 2.0**-43
     found = flooding.key_found("flooded", members, threshold, bits)
     assert 2.0**-21 < found - carries <= 2.0**-20
     assert found < 2.0**-15
+    assert flooding.key_found("flooded", members, threshold, bits, revision=2) < 2.0**-18.7
 
 
 @pytest.mark.parametrize("parameters", ["plain", "flooded"])

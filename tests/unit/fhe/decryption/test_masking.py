@@ -8,6 +8,7 @@ import pytest
 from tests.unit.fhe.committee import BITS, DECRYPTORS, KEY, KEY_SHARES, SECRET, result, row
 from veil.fhe.decryption import flooding, masking, threshold
 from veil.fhe.decryption.quorum import subsets
+from veil.fhe.encoding import Revision
 from veil.fhe.encryption import vectors
 
 QUORUM = (1, 2, 3, 4, 5)
@@ -75,12 +76,14 @@ def test_floods_are_as_wide_as_stated(size: int) -> None:
     assert abs(np.mean(drawn)) < 5 * np.std(drawn) / len(drawn) ** 0.5
 
 
-def test_a_carry_is_hidden_by_its_own_bits() -> None:
-    values = masking.floods(b"seed", [bytes([place]) for place in range(200)], (1, 2))
+@pytest.mark.parametrize(("revision", "bits"), [(1, 55), (2, 60)])
+def test_a_carry_is_hidden_by_its_own_bits(revision: Revision, bits: int) -> None:
+    values = masking.floods(b"seed", [bytes([place]) for place in range(200)], (1, 2), revision)
     carries = [(value + 2**63) >> 64 for value in values]
-    assert all(0 <= carry <= 1 << flooding.CARRY_BITS for carry in carries)
-    assert max(carries) > 1 << (flooding.CARRY_BITS - 1)
-    assert threshold.MEMBERS_MAX << (64 + flooding.CARRY_BITS + 1) < threshold.FIELD
+    assert all(0 <= carry <= 1 << bits for carry in carries)
+    assert max(carries) > 1 << (bits - 1)
+    for members in range(1, threshold.MEMBERS_MAX + 1):
+        assert (members << (64 + flooding.carry_bits(members, revision))) + (1 << 80) < threshold.FIELD // 2
     assert (vectors.DIMENSION << 64) >> 64 < 1 << 12
 
 

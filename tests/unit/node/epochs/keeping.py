@@ -27,7 +27,10 @@ class FakeChild:
     started: list["FakeChild"] = []
     error: Exception | None = None
 
-    def __init__(self, material: EpochMaterial, *, read_again: ReadAgain, keys_directory: Path, threads: int | None) -> None:
+    def __init__(
+        self, material: EpochMaterial, *, read_again: ReadAgain, keys_directory: Path, threads: int | None, engine: str
+    ) -> None:
+        self.engine = f"{engine} evaluates"
         self.running = False
         self.read_again = read_again
         self.unconfined: list[str] = []
@@ -67,6 +70,7 @@ class Keeping:
             claims=self.claims,
             public_key_file=public_key_file,
             evaluator_threads=0,
+            evaluator_engine="kernel",
             on_claim=self.say,
         )
         self.gate = EpochGate(

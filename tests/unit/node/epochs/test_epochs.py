@@ -170,21 +170,21 @@ async def test_an_epoch_of_another_number_or_without_all_shares_is_refused(keepi
 async def test_a_member_out_of_class_abstains_says_so_and_stays_in_the_epoch(keeping: Keeping, children: type[FakeChild]) -> None:
     await keeping.publish(keeping.world.identity.peer_id, keeping.world.other.peer_id)
     assert keeping.keeper.fhe == (False, "EpochMissing", keeping.keeper.problem)
-    children.error = ClassUnreachable("another determinism class")
+    children.error = ClassUnreachable("another known answer")
     for _ in range(3):
         await keeping.keeper.sync()
     assert [child.running for child in children.started] == [False], "tried once, and no process is left"
     parts = keeping.keeper.parts
     assert parts is not None
     assert (keeping.keeper.problem, parts.evaluator, parts.decryptor is not None) == ("", None, True)
-    assert keeping.keeper.fhe == (False, "ClassUnreachable", "this member abstains: another determinism class")
+    assert keeping.keeper.fhe == (False, "ClassUnreachable", "this member abstains: another known answer")
     assert keeping.keeper.abstains == 1
     children.error = None
     await asyncio.sleep(EVALUATOR_RETRY_S + 1)
     await keeping.keeper.sync()
     assert keeping.heard[-1] is not None
     assert keeping.heard[-1].evaluator is children.started[-1]
-    assert keeping.keeper.fhe == (True, "InClass", "")
+    assert keeping.keeper.fhe == (True, "InClass", "kernel evaluates")
     await keeping.keeper.close()
     assert not children.started[-1].running
     assert keeping.heard[-1] is None
@@ -196,7 +196,7 @@ async def test_an_evaluator_that_was_killed_is_shown_and_started_again(keeping: 
     children.started[0].running = False
     assert keeping.keeper.fhe.reason == "EvaluatorAway"
     await keeping.keeper.sync()
-    assert keeping.keeper.fhe == (True, "InClass", "")
+    assert keeping.keeper.fhe == (True, "InClass", "kernel evaluates")
     assert len(keeping.heard) == 1, "it is the same evaluator: nobody has to be told"
     children.started[0].running, children.error = False, FheUnavailable("no memory")
     await keeping.keeper.sync()
@@ -220,7 +220,7 @@ async def test_a_member_whose_machine_was_busy_is_back_within_seconds(keeping: K
     children.error = None
     await asyncio.sleep(8 * BUSY_RETRY_S + 1)
     await keeping.keeper.sync()
-    assert keeping.keeper.fhe == (True, "InClass", "")
+    assert keeping.keeper.fhe == (True, "InClass", "kernel evaluates")
 
 
 async def test_an_evaluator_that_fails_beyond_help_leaves_no_process(keeping: Keeping, children: type[FakeChild]) -> None:

@@ -45,6 +45,6 @@ def test_an_epoch_that_names_another_circuit_is_refused(change: dict[str, object
 async def test_the_condition_says_what_the_machine_does_not_confine(keeping: Keeping, children: type[FakeChild]) -> None:
     await keeping.publish(keeping.world.identity.peer_id, keeping.world.other.peer_id)
     await keeping.keeper.sync()
-    assert not keeping.keeper.fhe.message
+    assert keeping.keeper.fhe.message == "kernel evaluates"
     children.started[0].unconfined = ["it runs as root"]
-    assert "does not confine it fully: it runs as root" in keeping.keeper.fhe.message
+    assert "does not confine the evaluator fully: it runs as root" in keeping.keeper.fhe.message

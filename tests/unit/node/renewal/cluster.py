@@ -19,7 +19,6 @@ from veil.ceremony.joint.mathematics import KeysOnTrial
 from veil.ceremony.keyplan import ENCODING
 from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome, outcome_of
 from veil.errors import VeilError
-from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.gate import EpochGate
@@ -29,7 +28,7 @@ from veil.node.renewal.ports import OwnKeys
 from veil.node.renewal.renewer import LOOK_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
 from veil.store.rows import EpochRow, NodeRow
-from veil.types import Address, Digest, Epoch, PeerId, Secret, SystemRandom
+from veil.types import Address, Epoch, PeerId, Secret, SystemRandom
 from veil.wire.codec import decode, digest, encode, sha256
 from veil.wire.nodes import KeyEpoch, NodeInfo
 from veil.wire.peers.joint_ceremony import CeremonyTerms
@@ -136,8 +135,8 @@ class RenewingNode(SeatedDealer):
         assert active is not None, "placement would pause: this node has not accepted the active epoch"
         return OwnKeys(active, self.used.get(active.epoch, 0), active.epoch in self.lost, prepared if self.prepares else None)
 
-    async def probe(self, parameters: Any) -> Reachable:
-        return Reachable(parameters=parameters, inputs=Digest(bytes(32)), classes=(Digest(bytes(32)),), pinned=True)
+    def check_evaluator(self) -> None:
+        pass
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
         task, site = self._task(order), dataclasses.replace(self.site, cluster=self.cluster.projection.cluster)

@@ -70,7 +70,7 @@ async def test_an_administrator_that_retires_every_new_epoch_causes_few_ceremoni
 async def test_no_dealer_starts_on_another_plan_or_a_false_report(cluster: RenewingCluster, what: str) -> None:
     a, b, c = await cluster.found()
     sealing = (Epoch(9 if what == "epoch" else 2), SealingKeys(c.directory).make(Epoch(9)))
-    report = sign_report((b if what == "signer" else c).identity, cluster.projection.cluster, await c.probe("plain"), sealing)
+    report = sign_report((b if what == "signer" else c).identity, cluster.projection.cluster, "plain", sealing)
     lie: Any = {"plan": bytes(32)} if what == "plan" else {"report": "é" if what == "garbage" else report}
     c.lies = lambda asker, status: replace(status, **lie)
     c.patience_s = 0.1

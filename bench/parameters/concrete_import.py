@@ -1,8 +1,7 @@
-"""Imports Concrete; no other module does.
+"""Imports Concrete's Python package, with its compiler. Veil itself needs only that package's runtime library.
 
 Concrete's metadata asks for torch (6 GB), but only two extensions that Veil does not use name it, in tables built at import.
 So a stand-in answers those names while Concrete is imported and is gone afterwards; a call of such an extension fails.
-The node process never imports this module: only a single dealer's child, benchmarks and tests do.
 """
 
 import sys
