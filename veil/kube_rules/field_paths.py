@@ -18,7 +18,7 @@ FIELD_DEPTH_MAX = 64
 Path = tuple[str, ...]
 """Names of fields, and of lists' items what :func:`item_key` gives."""
 
-ITEM = _KEYED, _VALUE = ("k:", "v:")
+ITEM = _KEYED, _VALUE = ("k:{", 'v:"')
 """The name of an item begins with one of these."""
 
 _SERVERS = ("name", "generateName", "namespace", "selfLink", "uid", "resourceVersion", "generation", "creationTimestamp")
@@ -61,7 +61,7 @@ def path_text(path: Path) -> str:
             pairs = (f"{name}={msgspec.json.encode(value).decode()}" for name, value in _decoded(part).items())
             texts.append(f"[{','.join(pairs)}]")
         else:
-            texts.append(f"[={part.removeprefix(_VALUE)}]" if part.startswith(_VALUE) else f".{part}")
+            texts.append(f"[={part.removeprefix('v:')}]" if part.startswith(_VALUE) else f".{part}")
     return "".join(texts)
 
 
@@ -92,9 +92,9 @@ def _keys(field: str, items: list[Any]) -> list[str]:
 def item_key(field: str, item: Any) -> str:
     """By which an item is known, as managedFields has it; empty for one without."""
     if field in SETS and isinstance(item, str):
-        return _VALUE + msgspec.json.encode(item).decode()
+        return "v:" + msgspec.json.encode(item).decode()
     fields = identifying_fields(field, item) if isinstance(item, dict) else {}
-    return _KEYED + msgspec.json.encode(fields).decode() if fields else ""
+    return "k:" + msgspec.json.encode(fields).decode() if fields else ""
 
 
 def _item(items: Any, field: str, key: str) -> Any:
@@ -147,4 +147,4 @@ def is_key(path: Path) -> bool:
 
 def _decoded(key: str) -> Any:
     """Returns the fields by which an item is known, or the text that it is."""
-    return msgspec.json.decode(key[len(_KEYED) :])
+    return msgspec.json.decode(key.partition(":")[2])

@@ -101,6 +101,14 @@ async def test_a_part_that_is_down_is_named(served: FakeNode, kubectl: Run) -> N
     assert "no RPC endpoint answers (start the chain)" in refused.err
 
 
+async def test_debug_copies_a_pod_in_the_general_profile(served: FakeNode, kubectl: Run) -> None:
+    await kubectl("run", "one", "--image=busybox:1.36")
+    copied = await kubectl("debug", "one", "--copy-to=copy", "--container=one", "--profile=general", "--", "sleep", "9")
+    assert (copied.code, "(SYS_PTRACE) is ignored" in copied.err) == (0, True), copied.err
+    template = served.store.get("Workload", "default", "copy")["spec"]["template"]
+    assert (template["shareProcessNamespace"], template["containers"][0]["command"]) == (True, ["sleep", "9"])
+
+
 async def test_pods_and_logs(served: FakeNode, kubectl: Run) -> None:
     await kubectl("apply", "-f", "-", stdin=text())
     served.store.put(

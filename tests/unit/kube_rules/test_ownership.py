@@ -57,3 +57,7 @@ def test_a_conflict_names_each_field_under_its_manager() -> None:
         'conflict with "y":',
         '- .spec.containers[name="main"].ports[containerPort=53,protocol="TCP"].name',
     ]
+
+
+def test_a_name_in_a_map_is_no_item() -> None:
+    assert main_of(applied(None, "x", notes={"v:1": "a", "k:2": "b"}))["notes"] == {"v:1": "a", "k:2": "b"}
