@@ -11,6 +11,7 @@ import numpy as np
 
 from veil.fhe import values
 from veil.fhe.encryption import ring
+from veil.fhe.evaluation.masks import PIECE_WORDS
 
 PART = 1 / 8
 """The added noise has this part of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100
@@ -28,5 +29,7 @@ def with_noise(evaluation_keys: bytes, client: bytes) -> bytes:
 def _noisy(payload: bytes, variance: float) -> bytes:
     words = np.frombuffer(payload, dtype="<u8").copy()
     bodies = words[values.SEED_WORDS :]
-    bodies += ring.gaussian(len(bodies), PART * variance**0.5)
+    for start in range(0, len(bodies), PIECE_WORDS):
+        piece = bodies[start : start + PIECE_WORDS]
+        piece += ring.gaussian(len(piece), PART * variance**0.5)
     return words.tobytes()
