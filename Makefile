@@ -72,6 +72,9 @@ contracts: setup ## compile the contracts and write their reference; both are co
 docs: setup ## write the reference pages that are made from the code
 	@$(BIN)/python -m docs.reference.generate
 
+site: .setup/mkdocs ## the manual as a web site with search, in dist/site; any warning fails it
+	@packaging/site/build dist/site
+
 protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and its examples (Go)
 	@cd packaging/protobuf && go run . $(CURDIR)/veil/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
 

@@ -118,6 +118,12 @@ SUITE_GO := CGO_ENABLED=0 GOGC=400 nice go -C bench/conformance/suite
 	@.slither/bin/$(PIP_INSTALL) --require-hashes --no-deps -r contracts/slither.txt
 	@touch $@
 
+.setup/mkdocs: packaging/site/requirements.txt | .setup
+	@echo "==> MkDocs in $@"
+	@[ -x $@/bin/python ] || $(PYTHON) -m venv $@
+	@$@/bin/$(PIP_INSTALL) --require-hashes --no-deps -r $<
+	@touch $@
+
 # Twice: npm leaves out the parts of Hardhat for which the Node that it runs on is too old, and the first time brings Node 22.
 .setup/interop: tests/interop/package.json tests/interop/package-lock.json | .setup
 	@cd tests/interop && install="$(NPM_INSTALL)" && \

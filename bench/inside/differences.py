@@ -28,7 +28,7 @@ REASONS = {
 
 _HEAD = """# A Pod from the inside
 
-`make test-inside` writes this page. It runs [a probe](../../bench/inside/probe.sh) in single Pods, a Deployment, a StatefulSet,
+`make test-inside` writes this page. It runs `bench/inside/probe.sh` in single Pods, a Deployment, a StatefulSet,
 a DaemonSet, Jobs and a CronJob, and a shorter one by `kubectl debug`. It does so on a plain development cluster and on
 Kubernetes {version}, both with containerd. The probe reads names, the hosts file, DNS records, variables, 300 seeded texts with
 `$`, and what the containers share.

@@ -1,5 +1,6 @@
 """Makes cli.md from the commands' help texts."""
 
+import textwrap
 from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -14,7 +15,7 @@ SHARED_FROM = 4
 
 INTRODUCTION = f"""# Commands
 
-{MADE} `veil help COMMAND` shows the same, with examples for the most used commands.
+{MADE} `veil help COMMAND` shows the same.
 
 Commands with `--dir` work with a node's directory, on its machine. The others ask the node that the kubeconfig names:
 `--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`; without that file, `$VEIL_DIR/api/kubeconfig`.
@@ -93,7 +94,13 @@ def _command(context: click.Context, shared: list[OptionHelp]) -> list[str]:
     if words := [f"`{option.word}`" for option in options if option in shared]:
         paragraphs[-1] += f" Shared options: {', '.join(words)}."
     own = "\n".join(f"- `{option.names}`: {' '.join(option.text.split())}" for option in options if option not in shared)
-    return [line for part in (f"### {usage}", *paragraphs, own) if part for line in (part, "")]
+    return [line for part in (f"### {usage}", *paragraphs, own, _examples(context.command)) if part for line in (part, "")]
+
+
+def _examples(command: click.Command) -> str:
+    """Returns the examples that end the help, as a code block."""
+    _, _, examples = (command.epilog or "").partition("Examples:\n")
+    return f"```\n{textwrap.dedent(examples)}\n```" if examples else ""
 
 
 def _paragraphs(command: click.Command) -> list[str]:

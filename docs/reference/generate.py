@@ -7,31 +7,25 @@ import re
 from dataclasses import MISSING, fields
 from pathlib import Path
 
-from docs.reference import cli_page
-from docs.reference.markdown import table
+from docs.reference import cli_page, client_page, kind_pages, reasons_page
+from docs.reference.markdown import MADE, table
 from veil.access.table import READERS, Content, Party
-from veil.cli.diagnosis.explanations import (
-    EXPLANATIONS,
-    autoscalers,
-    backups,
-    clusters,
-    gitops,
-    instances,
-    keys,
-    network,
-    placement,
-)
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
 from veil.manifest.fates.marks import FATES
 
 FOLDER = Path(__file__).parent
+
+CHARTS = {
+    "veil-member": "It makes [a Kubernetes cluster a member](../how-to/join-with-a-kubernetes-cluster.md).",
+    "veil-virtual-node": "It makes Veil [a node of your Kubernetes](../how-to/add-veil-to-your-kubernetes.md).",
+}
 
 
 def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
-        "conditions.md": {"Reasons": _reasons()},
+        "conditions.md": {"Reasons": reasons_page.index()},
         "marks.md": {"All marks": _marks()},
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
@@ -41,7 +35,21 @@ def pages() -> dict[str, str]:
             "Sign-in": _settings(OidcSettings),
         },
     }
-    return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()}
+    whole = {
+        "cli.md": cli_page.page(),
+        "client.md": client_page.page(),
+        "reasons.md": reasons_page.page(),
+        "charts.md": _charts(),
+    }
+    return {name: _with_tables(name, made) for name, made in tables.items()} | whole | kind_pages.pages()
+
+
+def _charts() -> str:
+    parts = ["# Values of the Helm charts", f"These are the charts' values, with their defaults. {MADE}"]
+    for chart, purpose in CHARTS.items():
+        values = (FOLDER.parents[1] / "packaging" / "helm" / chart / "values.yaml").read_text()
+        parts += [f"## {chart}", purpose, f"```yaml\n{values}```"]
+    return "\n\n".join(parts) + "\n"
 
 
 def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
@@ -57,26 +65,6 @@ def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
 def _readers() -> list[list[str]]:
     rows = [[str(content), *(str(READERS[content][party]) for party in Party)] for content in Content]
     return [["", *map(str, Party)], *rows]
-
-
-def _reasons() -> list[list[str]]:
-    """Returns a row for each subject. Each reason stands in one of them."""
-    waiting = {reason for reason in placement.NOT_FINAL if reason.startswith("WaitingFor")}
-    subjects = {
-        "A replica waits for a node": {*placement.PLACING},
-        "A replica does not run": {*instances.RUNNING, *instances.HELD, *waiting},
-        "Service": {*network.SERVICES},
-        "Ingress": {*network.SITES},
-        "GitSource": {*gitops.SOURCES},
-        "HorizontalPodAutoscaler": {*autoscalers.AUTOSCALERS},
-        "Backups of a claim": {*backups.BACKUPS},
-        "Renewal of the keys": {*keys.RENEWAL},
-        "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
-        "Inside a placement round, in logs": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
-    }
-    subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())
-    rows = ([subject, ", ".join(f"`{one}`" for one in sorted(reasons))] for subject, reasons in subjects.items())
-    return [["subject", "reasons"], *rows]
 
 
 def _marks() -> list[list[str]]:

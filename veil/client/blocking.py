@@ -284,7 +284,7 @@ def tls_context(config: KubeConfig) -> ssl.SSLContext:
 def unavailable(config: KubeConfig, error: Exception, *, open_end: bool = False) -> NodeUnavailable | Untrusted:
     """The node's API could not be talked to: which one, why, and what to do.
 
-    ``open_end``: it had been asked to change something, and may do so all the same.
+    ``open_end``: it had been asked to change something, and may do so anyway.
     """
     if isinstance(error, ssl.SSLCertVerificationError):
         return Untrusted(

@@ -45,7 +45,7 @@ ANCHORED_KINDS = tuple(kind for together in APPLIED_TOGETHER for kind in togethe
 """The kinds that users write and the chain holds, in the order in which they are applied."""
 
 ROLE_KINDS = ("ClusterRole", "Role", "ClusterRoleBinding", "RoleBinding")
-"""The kinds that an organisation keeps off the chain. They have no schema."""
+"""The kinds that an organisation keeps off the chain. No schema validates them."""
 
 APPLIED_KINDS = (*ANCHORED_KINDS, *ROLE_KINDS)
 """The kinds of `veil apply`, in their order."""
@@ -109,11 +109,11 @@ def _resolve(part: Any) -> Any:
     if not isinstance(part, dict):
         return part
     here = {key: _resolve(value) for key, value in part.items() if key != "$ref"}
-    return _merge(_target(part["$ref"]), here) if "$ref" in part else here
+    return _merge(definition(part["$ref"]), here) if "$ref" in part else here
 
 
 @cache
-def _target(reference: str) -> Schema:
+def definition(reference: str) -> Schema:
     """Returns what a ``$ref`` names, resolved. All places that name it share its parts."""
     name, _, pointer = reference.partition("#/")
     target: Any = _file(name)

@@ -1,4 +1,4 @@
-"""The manual leaves fields and corner cases to `veil explain` and `veil help`, so these have to answer."""
+"""`veil explain` knows every field that users write, and the manual's reference has the same."""
 
 import re
 from collections.abc import Iterator
@@ -6,9 +6,10 @@ from collections.abc import Iterator
 import pytest
 from click.testing import CliRunner
 
-from tests.unit.docs.pages import PAGES
+from tests.unit.docs.pages import DOCS, PAGES
 from veil.cli.main import veil
-from veil.manifest.schemas import Schema, schema
+from veil.manifest.described_kinds import fields_of, forms_of, kinds
+from veil.manifest.schemas import APPLIED_KINDS, Schema
 
 
 def undescribed(part: Schema, path: str) -> Iterator[str]:
@@ -18,16 +19,29 @@ def undescribed(part: Schema, path: str) -> Iterator[str]:
         yield from undescribed(below, f"{path}.{name}")
 
 
-@pytest.mark.parametrize("kind", ["Workload", "Instance", "GitSource"])
+@pytest.mark.parametrize("kind", kinds())
 def test_every_field_has_a_description(kind: str) -> None:
-    parts = schema(kind)["properties"]
-    assert [*undescribed(parts["spec"], "spec"), *undescribed(parts["status"], "status")] == []
+    assert [path for form in forms_of(kind) for path in undescribed(form.schema, form.api_version)] == []
+
+
+def test_every_kind_that_is_applied_is_described() -> None:
+    assert set(APPLIED_KINDS) <= set(kinds())
+
+
+def test_every_field_is_in_the_reference() -> None:
+    def names(part: Schema) -> set[str]:
+        return {name for field, below in fields_of(part).items() for name in (field, *names(below))}
+
+    pages = "".join(page.read_text() for page in DOCS.glob("reference/kinds/*.md"))
+    wanted = {name for kind in kinds() for form in forms_of(kind) for name in names(form.schema)} - {"apiVersion", "kind"}
+    headings = "".join(re.findall(r"^##.*\n", pages, re.MULTILINE))
+    assert {name for name in wanted if f".{name}\n" not in headings and f" {name}\n" not in headings} == set()
 
 
 def test_what_pages_refer_to_is_there() -> None:
     named = {words for page in PAGES for words in re.findall(r"`veil ((?:explain|help) [\w. -]+)`", page.read_text())}
     without_gaps = sorted(words for words in named if not re.search(r"KIND|FIELD|COMMAND", words))
-    assert len(without_gaps) > 30
+    assert len(without_gaps) > 5
     assert [words for words in without_gaps if CliRunner().invoke(veil, words.split()).exit_code] == []
 
 
@@ -42,6 +56,11 @@ def explained(path: str) -> str:
         ("pod.spec.nodeName", "Refused: select the node by its label"),
         ("deployment.spec.template.spec", "nodeName Refused: select the node by its label"),
         ("pod.spec.hostUsers", "Refused unless it is true: a container gets a user namespace"),
+        ("secret.stringData", "VERSION: v1 "),
+        ("configmap.data", "VERSION: v1 "),
+        ("secret.spec.data", "VERSION: veil.dev/v1alpha1"),
+        ("cronjob.spec.jobTemplate", "VERSION: batch/v1"),
+        ("rolebindings.subjects.kind", "One of User, Group, ServiceAccount."),
         ("pod.spec.priority", "Has no effect: Veil stops no pod"),
         ("pod.spec.tolerations.effect", "Some values have no effect: all taints"),
         ("pod.spec.securityContext.sysctls", "Refused without once: the kernel's settings"),

@@ -52,7 +52,7 @@ def test_a_missing_page_and_a_missing_heading_are_found(tmp_path: Path) -> None:
 
 
 def test_the_index_has_every_page_but_the_pointers() -> None:
-    listed = {path for path, _ in links(DOCS / "README.md")}
+    listed = {path for index in ("README.md", "reference/kinds/README.md") for path, _ in links(DOCS / index)}
     assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if page not in listed} == {"README.md", *POINTERS}
 
 

@@ -11,6 +11,8 @@ from tests.unit.docs.pages import DOCS, PAGES, ROOT
 from veil import __version__
 
 COMPATIBILITY = DOCS / "reference" / "compatibility.md"
+FROM_THE_CODE = [*DOCS.glob("reference/kinds/*.md"), DOCS / "reference/reasons.md", DOCS / "reference/client.md"]
+"""These say which least version a field or a reason needs."""
 RELEASES = re.findall(r"^\| ([\d.]+) \|", COMPATIBILITY.read_text().split("## Releases")[1].split("\n## ")[0], re.M)
 
 
@@ -26,7 +28,7 @@ def test_the_table_of_releases_ends_with_todays() -> None:
 
 
 def test_no_other_page_names_a_release() -> None:
-    others = set(PAGES) - {COMPATIBILITY, ROOT / "CHANGELOG.md"}
+    others = set(PAGES) - {COMPATIBILITY, ROOT / "CHANGELOG.md", *FROM_THE_CODE}
     found = {str(page.relative_to(ROOT)): releases for page in others if (releases := named(page.read_text()))}
     assert not found, "move what still holds to docs/reference/compatibility.md"
 

@@ -84,7 +84,8 @@ def schema() -> Schema:
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     strategy = fields["strategy"]
     figures = {name: strategy["properties"][name] for name in ("maxSurge", "maxUnavailable")}
-    rolling = {"type": {"enum": ["RollingUpdate"]}, "rollingUpdate": described("The limits of a rolling update.", figures)}
+    kind = {"type": "string", "enum": ["RollingUpdate"], "description": "How pods are replaced."}
+    rolling = {"type": kind, "rollingUpdate": described("The limits of a rolling update.", figures)}
     return OWNER.schema(
         {
             "minReadySeconds": fields["minReadySeconds"],

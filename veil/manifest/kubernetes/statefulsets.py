@@ -213,16 +213,27 @@ def schema() -> Schema:
     """Returns the schema of a StatefulSet, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     partition = described("The limits of a rolling update.", {"partition": fields["partition"]})
-    rolling = {"type": {"type": "string", "enum": ["RollingUpdate"]}, "rollingUpdate": partition}
+    rolling = {
+        "type": {"type": "string", "enum": ["RollingUpdate"], "description": "How pods are replaced."},
+        "rollingUpdate": partition,
+    }
     claims = "Each replica gets a PersistentVolumeClaim of each template, on the node where it first ran, and stays there."
     policy = {"type": "string", "enum": ["Retain", "Delete"]}
-    retention = {name: policy | {"description": fields[field]["description"]} for name, field in _RETENTION_FIELDS.items()}
+    retention = {
+        "whenDeleted": policy
+        | {"description": "What becomes of the claims when the StatefulSet is deleted. Public. Default: Retain."},
+        "whenScaled": policy
+        | {"description": "What becomes of the claims of pods that scaling down removes. Public. Default: Retain."},
+    }
+    management = (
+        "Parallel starts and stops all pods at once. A rollout still replaces them one at a time. Public. Default: OrderedReady."
+    )
     return OWNER.schema(
         {
             "replicas": fields["replicas"],
             "minReadySeconds": fields["minReadySeconds"],
             "selector": described("The pods that it owns: always those of its template.", {}),
-            "podManagementPolicy": described(fields["parallel"]["description"], {}) | {"type": "string", "enum": [*_POLICIES]},
+            "podManagementPolicy": described(management, {}) | {"type": "string", "enum": [*_POLICIES]},
             "updateStrategy": described("Always from the highest number down, one after the other.", rolling),
             "serviceName": {"type": "string", "description": "The pods' subdomain: the name of their headless Service."},
             TEMPLATES: {"type": "array", "description": claims, "items": {"type": "object"}},
