@@ -209,6 +209,7 @@ KINDS: Mapping[str, Content] = {
     "Instance": Content.PLACES,
     "KeyEpoch": Content.PUBLISHED,
     "Lease": Content.PUBLISHED,
+    "PersistentVolume": Content.PUBLISHED,
     "Namespace": Content.SEALED,
     "NetworkPolicy": Content.SEALED,
     "Node": Content.PUBLISHED,

@@ -487,6 +487,9 @@ _NEEDLESS = tuple(
 _REFUSED = tuple(
     Kind(resource=one, stored=one.kind, view=True, refusal=refusal_of(one.kind), columns=(_AGE,), categories=())
     for one in (
+        Resource(
+            kind="PersistentVolume", plural="persistentvolumes", group="", version="v1", namespaced=False, short_names=("pv",)
+        ),
         Resource(kind="Lease", plural="leases", group="coordination.k8s.io", version="v1"),
         Resource(
             kind="CustomResourceDefinition",

@@ -12,7 +12,7 @@ from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.fates.fields import Treatment
-from veil.manifest.kubernetes.bare_pods import with_stored_labels
+from veil.manifest.kubernetes.bare_pods import with_stored_metadata
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.once import is_once, once_field
@@ -142,7 +142,7 @@ def as_stored(new: Obj, admitted: Admitted, live: Obj | None) -> tuple[Obj, Admi
 
     Where the figures cannot be compared with their author's, it also returns a warning.
     """
-    if live is None or (same := with_stored_resources(labelled := with_stored_labels(new, live), live)) is new:
+    if live is None or (same := with_stored_resources(labelled := with_stored_metadata(new, live), live)) is new:
         return new, admitted, ()
     is_lost = is_reserved_only(live) and in_annotation(labelled)["spec"] != same["spec"]
     return same, Admitted.of(same), (_RESERVED_ONLY,) if is_lost else ()

@@ -40,7 +40,7 @@ from veil.api.validation import admissible, as_stored, check_metadata, granted, 
 from veil.channel.remarks import remark
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
-from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
+from veil.errors import AlreadyExists, Conflict, FieldError, Forbidden, InvalidInput, ManifestInvalid, NotFound
 from veil.gitops.editors import is_marked
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.kube_rules import patches
@@ -610,7 +610,12 @@ def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options,
     """Returns a warning for what this node cannot compare. Raises what :func:`check_change` raises."""
     form = WORKLOAD_FORMS.get(options.written_as) or written_as(kind)
     written_at = form.written_at if form else as_is
-    check_change(live, admitted.spec, written_at)
+    try:
+        check_change(live, admitted.spec, written_at)
+    except Forbidden as error:
+        if kind.resource.group == GROUP:
+            raise
+        raise ManifestInvalid([FieldError("", error.message)], hint=error.hint) from None  # Kubernetes' clients expect 422
     if not is_unchecked(live):
         return ()
     check_unread_claims(live, admitted.spec, store.list(CLAIM.stored, live["metadata"]["namespace"]), written_at)

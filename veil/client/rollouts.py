@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, Obj, Resource
 from veil.errors import NotFound
 from veil.manifest.kubernetes import controller_revisions
-from veil.manifest.kubernetes.deployments import workload_of
+from veil.manifest.kubernetes.deployments import TEMPLATE_HASH, workload_of
 from veil.manifest.kubernetes.wishes import with_pod_notes
 
 RESTARTED_AT = "veil.dev/restartedAt"
@@ -33,7 +33,10 @@ def revisions_in(live: Obj, listed: Mapping[Resource, Sequence[Obj]]) -> dict[in
 
     found = {item["revision"]: controller_revisions.workload_of(item) for item in own(CONTROLLERREVISIONS)}
     for item in own(REPLICASETS):
-        written = {"metadata": {**item["metadata"], "name": name}, "spec": {"template": item["spec"]["template"]}}
+        template = item["spec"]["template"]
+        labels = {label: value for label, value in template["metadata"]["labels"].items() if label != TEMPLATE_HASH}
+        template = template | {"metadata": template["metadata"] | {"labels": labels}}
+        written = {"metadata": {**item["metadata"], "name": name}, "spec": {"template": template}}
         found[item["status"]["veilRevision"]] = workload_of(written)
     if not found:
         raise NotFound(f"this node has no revisions of {name}", hint="ask a home node of its namespace")

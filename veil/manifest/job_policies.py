@@ -3,8 +3,9 @@
 Both policies have Kubernetes' own form. https://kubernetes.io/docs/concepts/workloads/controllers/job/
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
+from itertools import groupby
 from typing import Any, NamedTuple
 
 
@@ -66,6 +67,15 @@ def is_met(policy: Any, succeeded: Collection[int]) -> bool:
         if done >= rule.get("succeededCount", 1 if meant is None else len(meant)):
             return True
     return False
+
+
+def ranges_of(numbers: Iterable[int]) -> str:
+    """Returns numbers as a text such as ``0,1,3-5``. Kubernetes writes a range for three or more."""
+    parts: list[str] = []
+    for _, neighbours in groupby(enumerate(sorted(set(numbers))), key=lambda pair: pair[1] - pair[0]):
+        run = [str(number) for _, number in neighbours]
+        parts += [f"{run[0]}-{run[-1]}"] if len(run) > 2 else run
+    return ",".join(parts)
 
 
 def _numbers(text: str) -> Iterator[int]:

@@ -29,13 +29,17 @@ def keep(store: ObjectStore, workload: Obj) -> None:
             "spec": {"revision": generation, "workload": {**workload, "metadata": shown, "status": {}}},
         }
     )
-    mine = store.grouped(KIND, _workload_of).of((namespace, metadata["name"]))
-    mine.sort(key=lambda one: int(one["spec"]["revision"]))
+    mine = of_workload(store, namespace, metadata["name"])
     for one in mine:
         if one["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
             store.delete(KIND, namespace, one["metadata"]["name"])
     for one in mine[:-REVISIONS_KEPT]:
         store.delete(KIND, namespace, one["metadata"]["name"])
+
+
+def of_workload(store: ObjectStore, namespace: str, name: str) -> list[Obj]:
+    """Returns the Revisions that are kept of a Workload, the oldest first."""
+    return sorted(store.grouped(KIND, _workload_of).of((namespace, name)), key=lambda one: int(one["spec"]["revision"]))
 
 
 def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
@@ -46,7 +50,7 @@ def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
     """Deletes the Revisions of a Workload that is gone."""
-    for one in store.grouped(KIND, _workload_of).of((namespace, name)):
+    for one in of_workload(store, namespace, name):
         store.delete(KIND, namespace, one["metadata"]["name"])
 
 

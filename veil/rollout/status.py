@@ -87,6 +87,8 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
         found = tally(workload, instances)
         verdicts |= (_over(found) if desired.is_over and found.wanted else {}) | _of_work(found)
         counts = {"active": found.active, "succeeded": found.succeeded, "failed": found.failed}
+        if stopping := sum(seen.phase == TERMINATING or (desired.is_over and not seen.has_ended) for _, seen in observed):
+            counts["terminating"] = stopping
     elif waits:
         counts = {"availableReplicas": sum(map(is_available, instances))}
     if (workload.get("spec") or {}).get("trial") and (answer := trial_answer(current, desired.replicas)) is not None:
@@ -132,7 +134,7 @@ def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, A
 
 _COUNTS = (
     *("observedGeneration", "replicas", "readyReplicas", "availableReplicas", "updatedReplicas"),
-    *("active", "succeeded", "failed", "trial"),
+    *("active", "succeeded", "failed", "terminating", "trial"),
 )
 
 

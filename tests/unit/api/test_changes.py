@@ -8,7 +8,16 @@ from tests.doubles.api import FakeNode
 from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress
 from veil.api.changes import RULES
 from veil.client.api import ApiClient
-from veil.client.kinds import CORE_CLAIMS, CORE_CONFIGMAPS, INGRESSES, NETWORKING_INGRESSES, STATEFULSETS, WORKLOADS, Resource
+from veil.client.kinds import (
+    CONFIGMAPS,
+    CORE_CLAIMS,
+    CORE_CONFIGMAPS,
+    INGRESSES,
+    NETWORKING_INGRESSES,
+    STATEFULSETS,
+    WORKLOADS,
+    Resource,
+)
 from veil.errors import Forbidden, ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.steering import PLACES
@@ -97,8 +106,10 @@ async def test_an_immutable_object_takes_labels_and_no_other_contents(client: Ap
     await client.create(CORE_CONFIGMAPS, fixed, "default")
     await write(client, "update", CORE_CONFIGMAPS, {**fixed, "metadata": {"name": "fixed", "labels": {"a": "b"}}})
     for change in ({"data": {"a": "2"}}, {"immutable": False}):
-        with pytest.raises(Forbidden, match="ConfigMap fixed is immutable"):
+        with pytest.raises(ManifestInvalid, match="ConfigMap fixed is immutable"):
             await write(client, "update", CORE_CONFIGMAPS, fixed | change)
+        with pytest.raises(Forbidden, match="ConfigMap fixed is immutable"):
+            await client.patch(CONFIGMAPS, "fixed", {"spec": change}, "default")
 
 
 @BOTH_INGRESSES

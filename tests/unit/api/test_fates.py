@@ -112,6 +112,7 @@ def test_a_wrong_name_of_veil_is_refused_on_a_gitsource() -> None:
     [
         manifest({"hostUsers": True, "os": {"name": "linux"}, "priority": 0}, revisionHistoryLimit=10),
         manifest({"securityContext": {"sysctls": [], "seLinuxOptions": {}, "supplementalGroupsPolicy": "Merge"}}),
+        manifest({"securityContext": {"seLinuxOptions": {"level": "s0"}}}),
         manifest({"tolerations": [{"key": "node.kubernetes.io/not-ready", "operator": "Exists", "tolerationSeconds": 300}]}),
         manifest({}, selector={"matchExpressions": [{"key": "app", "operator": "In", "values": ["web", "other"]}]}),
         manifest({}, "Job", selector={"matchLabels": {"batch.kubernetes.io/job-name": "web"}}),
@@ -213,7 +214,7 @@ def test_a_node_that_cannot_read_the_spec_judges_the_metadata(kind: str) -> None
 async def test_a_kind_that_needs_kubernetes_is_listed_empty_and_refused(client: ApiClient, resource: Resource) -> None:
     assert resource.plural in [one["name"] for one in documents()[resource.prefix]["resources"]]
     assert (await client.list(resource, "default"))["items"] == []
-    with pytest.raises(VeilError, match=f"{resource.kind} is not supported.*as a node"):
+    with pytest.raises(VeilError, match=f"{resource.kind} is not supported.*(as a node|PersistentVolumeClaim)"):
         await client.create(resource, plain(resource.kind), "default")
     with pytest.raises(NotFound):  # Helm removes a release that has failed
         await client.delete(resource, "a", "default")

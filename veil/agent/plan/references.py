@@ -58,7 +58,9 @@ def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
         for path, form, content in _files(source, objects):
             files[form][path] = content
         for item in (source.get("downwardAPI") or {}).get("items") or ():
-            if (field := str(item["fieldRef"]["fieldPath"])) in ("metadata.name", "metadata.namespace"):
+            if "resourceFieldRef" in item:
+                files.setdefault(OWN_FIELDS, {})[str(item["path"])] = resource_fields.reference(item["resourceFieldRef"])
+            elif (field := str(item["fieldRef"]["fieldPath"])) in ("metadata.name", "metadata.namespace"):
                 files.setdefault(OWN_FIELDS, {})[str(item["path"])] = field
             else:
                 files["files"][str(item["path"])] = _own_text(field, template)

@@ -1,6 +1,6 @@
 """Works out a container's variables, and the parts of a template that depend on them or on the Instance's name. Pure."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,7 +13,7 @@ from veil.manifest.kubernetes.pods import POD_RULES, expands_as_kubelet
 from veil.types import Figures, Obj
 
 OWN_FIELDS = "fields"
-"""A volume of files has here, by path, those that hold ``metadata.name`` or ``metadata.namespace``."""
+"""A volume of files has here, by path, those that hold ``metadata.name``, ``metadata.namespace``, a request or a limit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,8 +32,7 @@ class InstanceVariables:
         usual = {"HOSTNAME": self.names.kernel}
         given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
         values, has_rules = [value for _, value in given], POD_RULES in template
-        written = desired.resources.written if has_rules else {}
-        known = resource_fields.asked(values, str(container["name"]), desired.resources.containers, self.share, written)
+        known = self._resources(values, str(container["name"]))
         known |= addresses.FIELDS | own | ({} if has_rules else usual)
         if has_rules or "hostname" in template:
             known["metadata.name"] = self.names.pod
@@ -41,7 +40,7 @@ class InstanceVariables:
         return usual | index | environment([*usual.items(), *given], known, as_kubelet=expands_as_kubelet(template)) | own
 
     def filled_template(self) -> Obj:
-        """Returns the template with a subPath for each subPathExpr, and with the files that name the pod. Raises ValueError."""
+        """Returns the template with a subPath for each subPathExpr, and with the files about the pod. Raises ValueError."""
         template = dict(self.desired.spec)
         for kind in ("containers", "initContainers"):
             if template.get(kind):
@@ -49,6 +48,11 @@ class InstanceVariables:
         if template.get("volumes"):
             template["volumes"] = [self._with_own_fields(volume) for volume in template["volumes"]]
         return template
+
+    def _resources(self, values: Iterable[str], container: str) -> dict[str, str]:
+        resources = self.desired.resources
+        written = resources.written if POD_RULES in self.desired.spec else {}
+        return resource_fields.asked(values, container, resources.containers, self.share, written)
 
     def _with_sub_paths(self, container: Obj) -> Obj:
         mounts = [dict(mount) for mount in container.get("volumeMounts") or ()]
@@ -66,5 +70,6 @@ class InstanceVariables:
         if OWN_FIELDS not in secret:
             return volume
         values = {"metadata.name": self.names.pod, "metadata.namespace": self.desired.namespace}
+        values |= {f"$({name})": figure for name, figure in self._resources(secret[OWN_FIELDS].values(), "").items()}
         files = {path: values[field] for path, field in secret[OWN_FIELDS].items()}
         return volume | {"secret": secret | {"files": secret["files"] | files}}

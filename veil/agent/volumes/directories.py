@@ -53,6 +53,8 @@ PARTS = "parts"
 FILE_MODE, KUBELET_FILE_MODE = 0o444, 0o644
 """The files of a config or secret have the first mode, or with ``podRules`` the second, unless their template says otherwise."""
 
+GROUP_READS = 0o440
+"""A kubelet adds this mode to such files if the pod has an ``fsGroup``."""
 
 NOWHERE = Path("/dev/null/nowhere")
 """This path is the source of a volume that this node does not have for an Instance."""
@@ -93,6 +95,8 @@ class Volume:
     file_mode: int = FILE_MODE
     file_modes: Mapping[str, int] = field(default_factory=dict)
     """The modes of the files that do not have ``file_mode``, by name."""
+    file_group: int | None = None
+    """The files belong to this group, which may read them: the ``fsGroup`` of a template with ``podRules``."""
     read_only: bool = False
     export: str = ""
     """What an nfs volume mounts, as SERVER:/DIRECTORY."""
@@ -139,6 +143,7 @@ def volumes_of(
     volumes: dict[str, Volume] = {}
     mounts = [one for kind in ("containers", "initContainers") for one in template.get(kind) or ()]
     mounts = [mount for container in mounts for mount in container.get("volumeMounts") or () if mount.get("subPath")]
+    group: Any = (template.get("securityContext") or {}).get("fsGroup") if POD_RULES in template else None
     for given in template.get("volumes") or ():
         name = str(given["name"])
         (kind,) = [kind for kind in VolumeKind if kind.value in given]
@@ -161,6 +166,8 @@ def volumes_of(
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
             source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
         is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
+        has_group = group is not None and kind in (VolumeKind.CONFIG, VolumeKind.SECRET)
+        readable = GROUP_READS if has_group else 0
         volumes[name] = Volume(
             name=name,
             kind=kind,
@@ -168,8 +175,9 @@ def volumes_of(
             files=files,
             in_memory=in_memory,
             limit_bytes=limit,
-            file_mode=int(what.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777,
-            file_modes={str(file): int(mode) & 0o777 for file, mode in (what.get("modes") or {}).items()},
+            file_mode=int(what.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777 | readable,
+            file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (what.get("modes") or {}).items()},
+            file_group=int(group) if has_group else None,
             read_only=is_of_files or bool(dataset) or bool(what.get("readOnly", False)),
             export=export,
             dataset=dataset,
@@ -415,7 +423,7 @@ def _fill(volume: Volume) -> None:
     """
     for name, content in volume.files.items():
         if name not in volume.places or not os.path.lexists(volume.source / name):
-            put_file(volume.source, name, content, volume.file_modes.get(name, volume.file_mode))
+            put_file(volume.source, name, content, volume.file_modes.get(name, volume.file_mode), volume.file_group)
     for path, is_file in volume.places.items():
         if not is_file:
             make_folder(volume.source, path)

@@ -16,7 +16,7 @@ DEPTH_MAX = 32
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 
 
-def put_file(volume: Path, path: str, content: bytes, mode: int) -> None:
+def put_file(volume: Path, path: str, content: bytes, mode: int, group: int | None = None) -> None:
     """Replaces a file whole or not at all, unless it has this content. Raises OSError."""
     *folders, name = path.split("/")
     with ExitStack() as stack:
@@ -24,6 +24,8 @@ def put_file(volume: Path, path: str, content: bytes, mode: int) -> None:
         if not _has_content(folder, name, content):
             draft = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=volume.parent))) / "file"
             draft.write_bytes(content)
+            if group is not None and os.geteuid() == 0:  # without root, all programs run as the files' owner
+                os.chown(draft, -1, group)
             draft.chmod(mode)
             os.replace(draft, name, dst_dir_fd=folder)  # noqa: TID251 - into an open folder, on a tmpfs
 

@@ -6,11 +6,12 @@ from veil.api.kubernetes.ephemeral_specs import WRITTEN, ephemeral_of
 from veil.api.kubernetes.job_labels import uid_labels
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
 from veil.kube_rules import ephemeral
+from veil.kube_rules.pod_names import host_name
 from veil.manifest.fates.messages import fields_of
 from veil.manifest.kubernetes import deployments
-from veil.manifest.kubernetes.pods import pod_of
+from veil.manifest.kubernetes.pods import POD_RULES, pod_of
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
-from veil.manifest.pod_labels import given_labels
+from veil.manifest.pod_labels import JOB_INDEX, given_labels
 from veil.manifest.runtime_class import class_of
 from veil.rollout.instance import desired_of
 from veil.rollout.pod_identity import BEGUN_ANEW, DELETED, ENDING_SINCE
@@ -39,6 +40,10 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
         spec[ephemeral.FIELD] = added
     metadata = _metadata(instance, template) | (_owners(ran, revision) if template else {})
     metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
+    if (template.get(POD_RULES) or {}).get("indexed"):
+        number = instance["spec"]["replica"]
+        metadata["annotations"] = (metadata.get("annotations") or {}) | {JOB_INDEX: str(number)}
+        spec["hostname"] = host_name(f"{instance['spec']['workload']}-{number}")
     shown = PodStatus(metadata["uid"], spec, status).shown()
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": shown}
 

@@ -1,5 +1,7 @@
 """Views turn stored objects into served ones and back: Namespaces and Nodes under two groups, Instances as Pods."""
 
+from collections.abc import Iterator
+
 import msgspec
 
 from veil.api.access.read_only_accounts import as_seen
@@ -14,8 +16,19 @@ from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.endpoints import endpoint_slice, endpoints
 from veil.api.kubernetes.job_labels import with_uid_labels
 from veil.api.kubernetes.pods import identity, is_deleted, pod
+from veil.api.kubernetes.revisions import hash_labels, instances_of, replica_set_counts, with_revision
 from veil.api.ports import Caller
-from veil.client.kinds import CONTROLLERREVISIONS, CORE_NODES, ENDPOINTS, ENDPOINTSLICES, JOBS, PODS, REPLICASETS
+from veil.client.kinds import (
+    CONTROLLERREVISIONS,
+    CORE_NODES,
+    DEPLOYMENTS,
+    ENDPOINTS,
+    ENDPOINTSLICES,
+    JOBS,
+    PODS,
+    REPLICASETS,
+    STATEFULSETS,
+)
 from veil.errors import InvalidInput
 from veil.manifest.ending import ended
 from veil.manifest.git_sources import masked
@@ -29,7 +42,7 @@ from veil.objects import revisions
 from veil.objects.claims import views as claims
 from veil.objects.metadata.notes import for_clients
 from veil.rollout import runs
-from veil.rollout.instance import desired_of
+from veil.rollout.instance import desired_of, observed_of
 from veil.rollout.pod_identity import SINGLE_POD, is_of_once
 from veil.rollout.work import ALL_SUCCEEDED
 from veil.store.objects import ObjectStore
@@ -48,9 +61,11 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
-        of, revision = (one and as_permitted(caller, one) for one in (of, revisions.of_instance(store, obj)))
+        kept = revisions.of_instance(store, obj)
+        of, revision = (one and as_permitted(caller, one) for one in (of, kept))
         guest = WithGuests(store, caller.sees_guests).guest(obj["metadata"]["namespace"], obj["metadata"]["name"])
         shown = pod(obj, of, revision, guest and guest["pod"])
+        shown["metadata"]["labels"] = (hash_labels(kept, store) if kept else {}) | shown["metadata"]["labels"]
         if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
             shown = bare_pods.running(of, shown)
         elif of is None and is_of_once(obj):  # a resumed watch reports the deletion; the containers' kinds went with the template
@@ -60,15 +75,14 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind is BARE_POD:
         return _without_instance(obj)
     if kind.resource == JOBS:  # programs read a status as soon as they have created it
-        return with_defaults(with_uid_labels(jobs.job_of({"status": {}} | obj), obj))
+        return with_defaults(with_uid_labels(jobs.job_of({"status": {}} | obj, _succeeded(obj, store)), obj))
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:
-        of = _present(whole, store)
-        return with_defaults(deployments.replica_set(obj, of and as_permitted(caller, of)))
+        return with_defaults(deployments.replica_set(obj, hash_labels(whole, store), *replica_set_counts(whole, store)))
     if kind.resource == CONTROLLERREVISIONS:
         of = store.find("Workload", obj["metadata"]["namespace"], obj["metadata"]["labels"][LABEL_WORKLOAD])
-        return controller_revisions.controller_revision(obj, of and as_permitted(caller, of))
+        return controller_revisions.controller_revision(obj, of and as_permitted(caller, of), hash_labels(whole, store))
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:
@@ -78,7 +92,8 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         obj = {**obj, "status": runs.status(obj, _runs(obj, store))}
     if kind.stored != "Namespace":
         form = form_of(kind.resource.api_version, kind.resource.kind)
-        return with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
+        shown = with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
+        return with_revision(shown, obj, store) if kind.resource in (DEPLOYMENTS, STATEFULSETS) else shown
     phase = "Terminating" if obj["metadata"].get("deletionTimestamp") else "Active"
     return {**obj, "apiVersion": kind.resource.api_version, "status": {**(obj.get("status") or {}), "phase": phase}}
 
@@ -94,29 +109,12 @@ def _without_instance(workload: Obj) -> Obj:
     return shown | {"status": {"phase": phase, "veilStatus": column, "veilReady": f"0/{len(lasting(shown['spec']))}"}}
 
 
-def _present(revision: Obj, store: ObjectStore) -> Obj | None:
-    """The Workload, if ``revision`` stands for its present template: of several with that template the oldest does, as in
-    Kubernetes. After a rollback Helm looks there. Until the newest template was looked at, the Workload has no counts."""
-    metadata = metadata_of(revision)
-    namespace, name = metadata["namespace"], metadata["labels"][LABEL_WORKLOAD]
-    workload = store.find("Workload", namespace, name)
-    if workload is None or not _has_template(revision, workload):
-        return None
-    numbers = range(1, revision["spec"]["revision"])
-    older = (store.find(revision["kind"], namespace, f"{name}-{number}") for number in numbers)
-    if any(one is not None and _has_template(one, workload) for one in older):
-        return None
-    is_observed = (workload.get("status") or {}).get("observedGeneration", 0) >= desired_of(workload).generation
-    return workload if is_observed else {**workload, "status": {}}
-
-
-def _has_template(revision: Obj, workload: Obj) -> bool:
-    """As clients compare them, who see more than the stored template. Most differ there already."""
-    both = revision["spec"]["workload"], workload
-    if both[0]["spec"].get("template") != both[1]["spec"].get("template"):
-        return False
-    was, now = (deployments.deployment_of(one)["spec"].get("template") for one in both)
-    return bool(was == now)
+def _succeeded(job: Obj, store: ObjectStore) -> Iterator[int]:
+    """Yields the numbers of the pods that have succeeded in a Job's newest run."""
+    pods = [observed_of(instance) for instance in instances_of(job, store)]
+    desired = desired_of(job)
+    run = max((pod.generation for pod in pods), default=0) if desired.is_over else desired.generation
+    yield from (pod.replica for pod in pods if pod.succeeded and pod.generation == run)
 
 
 def _runs(cronjob: Obj, store: ObjectStore) -> list[Obj]:

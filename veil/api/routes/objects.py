@@ -8,6 +8,7 @@ from aiohttp import web
 
 from veil.access.rules import ApiAction
 from veil.api import watches
+from veil.api.access import rights
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
 from veil.api.access.read_only_accounts import Guest
 from veil.api.kinds import BARE_POD, POD, Column, Kind
@@ -68,6 +69,7 @@ class ObjectRoutes:
             case ("GET", _):
                 return await self._get(request, target)
             case ("POST", False):
+                rights.check_create(self._caller, target.kind)  # the body of a kind that is only shown may be unknown protobuf
                 body = await object_in(request)
                 request[TARGET] = replace(target, name=_name(body))
                 written = await self._verbs.create(self._caller, target, body, options_of(request))

@@ -166,6 +166,8 @@ _NETWORK_VOLUMES = (
 _WITH_FILES = ("SecretVolumeSource", "ConfigMapVolumeSource", "DownwardAPIVolumeSource", "ProjectedVolumeSource")
 _FILE_OWNER = "Veil sets no owner for these files: remove it, and mount the volume only where it may be read"
 _SELINUX = "Veil sets no SELinux labels: remove it, and choose a sandbox with runtimeClassName if the pod needs one"
+_NO_CATEGORIES = {"level": "s0"}
+"""SELinux's lowest level sets a pod apart from nothing."""
 _EMPTY_AT_FIRST = "a directory is empty at first: copy the data with a Job that names both claims"
 
 APPARMOR = "a container gets its runtime's AppArmor profile only where the node has one: remove it if that is enough"
@@ -185,13 +187,13 @@ _REFUSED: Mapping[str, tuple[Any, ...]] = {
     "PodSpec.schedulingGates": ("Veil places each pod at once: remove them, and set replicas to 0 or suspend the Job",),
     "PodSpec.evictionResponders": ("Veil asks nobody before it stops a pod: remove them, and use a preStop hook",),
     "PodSecurityContext.sysctls": ("the kernel's settings are read-only for containers: remove them",),
-    "PodSecurityContext.seLinuxOptions": (_SELINUX,),
+    "PodSecurityContext.seLinuxOptions": (_SELINUX, (_NO_CATEGORIES,)),
     "PodSecurityContext.appArmorProfile": (APPARMOR, ({"type": "Unconfined"},)),
     "PodSecurityContext.supplementalGroupsPolicy": (
         "a user keeps the groups that the image gives it: remove this field, and change them in the image",
         ("Merge",),
     ),
-    "SecurityContext.seLinuxOptions": (_SELINUX,),
+    "SecurityContext.seLinuxOptions": (_SELINUX, (_NO_CATEGORIES,)),
     "SecurityContext.appArmorProfile": (APPARMOR, ({"type": "Unconfined"},)),
     "SeccompProfile.localhostProfile": ("all containers have the runtime's profile: write the type RuntimeDefault alone",),
     "Container.volumeDevices": ("data is in directories: name them in volumeMounts",),
@@ -211,7 +213,6 @@ _REFUSED: Mapping[str, tuple[Any, ...]] = {
     **{f"{message}.defaultUser": (_FILE_OWNER,) for message in _WITH_FILES},
     "KeyToPath.user": (_FILE_OWNER,),
     "DownwardAPIVolumeFile.user": (_FILE_OWNER,),
-    "DownwardAPIVolumeFile.resourceFieldRef": ("a program reads its own limits from its cgroup, or from a variable in env",),
     "VolumeProjection.serviceAccountToken": (f"{_NO_API}: put a credential into a Secret, or {NEEDS_KUBERNETES}",),
     "VolumeProjection.clusterTrustBundle": ("put the certificates into a ConfigMap",),
     "VolumeProjection.podCertificate": ("put a certificate and its key into a Secret",),

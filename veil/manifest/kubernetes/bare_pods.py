@@ -24,23 +24,25 @@ OF_INSTANCE = ("nodeName", ephemeral.FIELD)
 """A running Pod shows these fields, which its Workload lacks."""
 
 _DIGEST_CHARS = 10
+_OF_TOOLS = ("veil.dev/", "kubectl.kubernetes.io/")
 
 _STATUS = """What its only replica does.
 
 podIP and each container's own state follow the phase by a moment. Only home nodes have them, and not for a member that is a
 Kubernetes cluster. Without them all containers show the Pod's state, and times that enclose their run. The runtime docker
 reports no podIP. A termination message comes only from /dev/termination-log unless the Pod has once, and never from a Pod with
-a dataset. There is no hostIP, imageID or qosClass, and no label pod-template-hash.
+a dataset. There is no hostIP, imageID or qosClass.
 
-A Job's pods show controller-uid to clients. Services, NetworkPolicies and fieldRef do not see it: use job-name.
+Clients see the labels controller-uid, pod-template-hash and controller-revision-hash. Services, NetworkPolicies and fieldRef do
+not: use job-name, or a label of the template.
 
 A request for the log of a Pod without a node fails with 400, where Kubernetes sends an empty log.
 
 Of the kinds with pods, only a single Pod can have dots in its name. Its Workload, its events and its own programs then have a
 name with dashes and a digest.
 
-Only a single Pod can be labelled. It runs again if you change or remove a label that it reads by fieldRef, or any label of one
-that has a podAntiAffinity or topologySpreadConstraints.
+Only a single Pod can be labelled. It runs again if you change or remove a label or an annotation that it reads by fieldRef, or
+any label of one that has a podAntiAffinity or topologySpreadConstraints. A file with all of them does not get added ones.
 
 A deleted single Pod without finalizers is gone at once. veil get instances lists it until its containers have stopped."""
 
@@ -84,24 +86,35 @@ def _of_template(metadata: object, pod: Obj) -> Obj:
         paths.add("metadata.labels")  # its selectors are judged by them
     for part in ("labels", "annotations"):
         given = metadata[part] if isinstance(metadata.get(part), dict) else {}
-        is_whole = part == "labels" and "metadata.labels" in paths
-        told[part] = {name: text for name, text in given.items() if is_whole or f"metadata.{part}['{name}']" in paths}
+        whole = (given if part == "labels" else _own_annotations(given)) if f"metadata.{part}" in paths else {}
+        told[part] = {name: text for name, text in given.items() if name in whole or f"metadata.{part}['{name}']" in paths}
     return {part: texts for part, texts in told.items() if texts}
 
 
-def with_stored_labels(new: Obj, live: Obj) -> Obj:
-    """Returns ``new`` with the labels of the stored template if the Pod still has them all, so that it does not run again.
+def _own_annotations(annotations: Obj) -> Obj:
+    """Those of Veil and kubectl change with other things than the author's word."""
+    return {name: text for name, text in annotations.items() if not str(name).startswith(_OF_TOOLS)}
 
-    Templates have all labels if their programs ask for all, or if a release before 0.8.0 stored them.
+
+def with_stored_metadata(new: Obj, live: Obj) -> Obj:
+    """Returns ``new`` with the stored template's labels and annotations if the Pod still has them: it does not run again.
+
+    Templates have all of them if their programs ask for all, and all labels if a release before 0.8.0 stored them.
     """
     if new["kind"] != "Workload" or not (holds(new) and holds(live)):
         return new
     template, stored = new["spec"]["template"], live["spec"]["template"]
-    labels, (wanted, before) = new["metadata"].get("labels") or {}, map(_labels_in, (template, stored))
-    is_same = set(field_paths(template)) == set(field_paths(stored)) and wanted.items() <= labels.items()
-    if wanted == before or not is_same or not before.items() <= labels.items():
+    if set(field_paths(template)) != set(field_paths(stored)):
         return new
-    metadata = {part: texts for part, texts in (template.get("metadata", {}) | {"labels": before}).items() if texts}
+    metadata = dict(template.get("metadata", {}))
+    for part in ("labels", "annotations"):
+        given, wanted, before = (dig(obj, ["metadata", part]) or {} for obj in (new, template, stored))
+        is_whole = part == "labels" or "metadata.annotations" in field_paths(template)
+        if is_whole and wanted.items() <= given.items() and before.items() <= given.items():
+            metadata[part] = before
+    metadata = {part: texts for part, texts in metadata.items() if texts}
+    if metadata == template.get("metadata", {}):
+        return new
     rest = {name: value for name, value in template.items() if name != "metadata"}
     return {**new, "spec": {**new["spec"], "template": rest | ({"metadata": metadata} if metadata else {})}}
 

@@ -10,14 +10,20 @@ from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.kubernetes.pod_owners import ANNOTATED
 from veil.types import Obj, metadata_of
 
+REVISION_HASH = "controller-revision-hash"
+"""This label names a pod's revision."""
+
 
 def holds(workload: Obj) -> bool:
     """True if the Workload's templates are shown as ControllerRevisions."""
     return daemonsets.holds(workload) or statefulsets.holds(workload)
 
 
-def controller_revision(revision: Obj, present: Obj | None) -> Obj:
-    """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision. ``present``: its Workload as it is now."""
+def controller_revision(revision: Obj, present: Obj | None, hashed: Obj) -> Obj:
+    """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision.
+
+    ``present``: its Workload as it is now. ``hashed`` has its REVISION_HASH.
+    """
     workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
     was = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
     spec, notes = was["spec"], was["metadata"].get("annotations") or {}
@@ -29,7 +35,7 @@ def controller_revision(revision: Obj, present: Obj | None) -> Obj:
         "kind": "ControllerRevision",
         "metadata": {
             **revision["metadata"],
-            "labels": spec["template"]["metadata"]["labels"],
+            "labels": hashed | spec["template"]["metadata"]["labels"],
             "annotations": {REVISION: str(number)},
             "ownerReferences": [{**owner, "controller": True}],
         },

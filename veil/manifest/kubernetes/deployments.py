@@ -19,6 +19,9 @@ KIND = "Deployment"
 REVISION = "deployment.kubernetes.io/revision"
 """kubectl counts templates by this annotation: here it is the generation in which each was new."""
 
+TEMPLATE_HASH = "pod-template-hash"
+"""A ReplicaSet selects its pods by this label."""
+
 IGNORED = ignored_in("DeploymentSpec")
 """These fields of a Deployment change nothing here; each maps to what its author should know."""
 
@@ -68,27 +71,29 @@ def deployment_of(workload: Obj) -> Obj:
     return shown | ({"status": status_of(workload)} if "status" in workload else {})
 
 
-def replica_set(revision: Obj, workload: Obj | None = None) -> Obj:
-    """Returns a template of a Workload, as the ReplicaSet that a Deployment would have of it.
-
-    ``workload``: the one whose present template it is, with its counts; None for a template that it had before.
-    """
+def replica_set(revision: Obj, hashed: Obj, wanted: int, counts: Obj) -> Obj:
+    """Returns a template of a Workload, as the ReplicaSet that a Deployment would have of it. ``hashed`` is its own label."""
     was = deployment_of(revision["spec"]["workload"])
     owner = {"apiVersion": APPS_VERSION, "kind": KIND, "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
+    template, selector = was["spec"]["template"], was["spec"]["selector"]
+    labels = hashed | template["metadata"]["labels"]
     metadata = {
         **revision["metadata"],
-        "labels": was["spec"]["template"]["metadata"]["labels"],
+        "labels": labels,
         "annotations": {**was["metadata"].get("annotations", {}), REVISION: str(revision["spec"]["revision"])},
         "ownerReferences": [{**owner, "controller": True}],
     }
-    wanted = int(workload["spec"].get("replicas", 1)) if workload else 0
-    spec = {"replicas": wanted, "selector": was["spec"]["selector"], "template": was["spec"]["template"]}
-    counts = _counts_of_newest(workload.get("status") or {}) if workload else {"replicas": 0}
+    selector = selector | {"matchLabels": (selector.get("matchLabels") or {}) | {name: labels[name] for name in hashed}}
+    spec = {
+        "replicas": wanted,
+        "selector": selector,
+        "template": template | {"metadata": template["metadata"] | {"labels": labels}},
+    }
     shown = {**counts, "veilRevision": revision["spec"]["revision"]}
     return {"apiVersion": APPS_VERSION, "kind": "ReplicaSet", "metadata": metadata, "spec": spec, "status": shown}
 
 
-def _counts_of_newest(status: Obj) -> Obj:
+def counts_of_newest(status: Obj) -> Obj:
     """Returns the pods of the newest template, as far as a Workload's ``status`` tells them from older ones.
 
     While there are older ones they count as ready before any of the newest: a client that waits for the newest never stops

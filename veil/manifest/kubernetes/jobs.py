@@ -4,14 +4,15 @@ Each completion is an Instance of its own, which keeps its number through its tr
 (backoffLimit, activeDeadlineSeconds) is counted for each of them here, by the node that runs it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from veil.manifest import schemas
 from veil.manifest.ending import ended, is_to_end
 from veil.manifest.fates.fields import ignored_in
+from veil.manifest.job_policies import ranges_of
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
-from veil.manifest.kubernetes.pods import described, is_bare
+from veil.manifest.kubernetes.pods import POD_RULES, described, is_bare
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
 from veil.manifest.values.located import Path
@@ -24,6 +25,7 @@ BACKOFF_LIMIT_DEFAULT = 6
 """This is Kubernetes' default."""
 
 _OUT_OF_TRIES = "BackoffLimitExceeded"
+_BY_POLICY = "SuccessPolicy"
 _SUSPENDED = {"type": "Suspended", "status": "True", "reason": "JobSuspended"}
 
 _STRAY = (("parallelism", 1), ("completions", 1))
@@ -69,10 +71,10 @@ def _ours(spec: Obj) -> None:
         spec["template"] |= {name: value for name, value in own.items() if value is not None}
 
 
-def job_of(workload: Obj) -> Obj:
+def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
     """Returns a valid Workload that is to end as a Job: the inverse of :func:`workload_of`.
 
-    Where it has no backoffLimit null says so: left out means Kubernetes' default.
+    Where it has no backoffLimit null says so: left out means Kubernetes' default. ``succeeded`` has the numbers of such pods.
     """
 
     def change(spec: Obj, labels: Obj, kept: Obj) -> None:
@@ -88,10 +90,10 @@ def job_of(workload: Obj) -> Obj:
         spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
 
     shown = OWNER.shown(workload, change)
-    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+    return shown | ({"status": status_of(workload, succeeded)} if "status" in workload else {})
 
 
-def status_of(workload: Obj) -> Obj:
+def status_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
     """Returns what `kubectl get jobs` and `kubectl wait` look at: of the conditions only those that hold, as Kubernetes has
     them."""
     status, record = workload["status"] or {}, ended(workload)
@@ -101,6 +103,13 @@ def status_of(workload: Obj) -> Obj:
     template = spec.get("template") or {}
     if template.get("restartPolicy") == "Never" and any(one.get("reason") == _OUT_OF_TRIES for one in found):
         shown["failed"] = max(shown.get("failed", 0), template.get("backoffLimit", 0) + 1)  # programs compare these two
+    if "active" in status:
+        shown |= {"ready": status.get("readyReplicas", 0), "terminating": status.get("terminating", 0)}
+    if is_indexed(workload):
+        every = range(spec.get("replicas", 1))
+        numbers = every if status.get("succeeded") == len(every) else succeeded
+        shown |= {"completedIndexes": text} if (text := ranges_of(numbers)) else {}
+    found = [shown_as for one in found for shown_as in _as_kubernetes(one, workload)]
     if conditions := found or ([_SUSPENDED] if spec.get("paused") else []):
         shown["conditions"] = conditions
     if "creationTimestamp" in workload["metadata"]:
@@ -109,6 +118,25 @@ def status_of(workload: Obj) -> Obj:
         shown["completionTime"] = rfc3339(record.at_s)
     shown["veilStatus"] = conditions[0]["type"] if conditions else "Running"
     return shown
+
+
+def _as_kubernetes(condition: Obj, workload: Obj) -> list[Obj]:
+    """A Job whose successPolicy is met early is complete only when its other pods have stopped."""
+    if condition["type"] != "Complete":
+        return [condition]
+    spec, status = workload.get("spec") or {}, workload["status"]
+    if "successPolicy" not in (spec.get("template") or {}) and condition.get("reason") != _BY_POLICY:
+        return [condition | {"reason": "CompletionsReached"}]
+    complete = condition | {"reason": _BY_POLICY}
+    is_early = condition.get("reason") == _BY_POLICY
+    waits = is_early and (ended(workload) is None or status.get("terminating"))
+    return [*([] if waits else [complete]), complete | {"type": "SuccessCriteriaMet"}]
+
+
+def is_indexed(workload: Obj) -> bool:
+    """True for a Job with the completionMode Indexed."""
+    rules = ((workload.get("spec") or {}).get("template") or {}).get(POD_RULES) or {}
+    return bool(rules.get("indexed")) or OWNER.kept_of(workload).get("completionMode") == "Indexed"
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:

@@ -21,6 +21,7 @@ from veil.wire import compatibility
 KUBERNETES, VEIL = "Kubernetes", "Veil"
 
 _OWNERS = (deployments.OWNER, daemonsets.OWNER, statefulsets.OWNER, jobs.OWNER, bare_pods.OWNER)
+_OLD_BACKOFF_MAX = 1000
 _CHOOSE = f"set the annotation {CHOSEN_RULES}"
 _RAISE = (
     f"ask an administrator to run `veil policy set --least-version {compatibility.POD_RULES.version}` once all nodes are updated"
@@ -107,11 +108,17 @@ def _new_fields(template: Obj) -> Iterator[str]:
         yield CHOSEN_RULES
     if template.get("shareProcessNamespace"):
         yield "shareProcessNamespace"
+    if template.get("backoffLimit", 0) > _OLD_BACKOFF_MAX:
+        yield f"a backoffLimit above {_OLD_BACKOFF_MAX}"
     for container in _containers(template):
         yield from ("subPathExpr" for mount in container.get("volumeMounts", ()) if "subPathExpr" in mount)
     for path in bare_pods.field_paths(template.get("volumes")):
         if path in ("metadata.name", "metadata.namespace"):
             yield f"{path} in a file"
+    for volume in template.get("volumes", ()):
+        for source in volume.get("projected", {}).get("sources") or [volume]:
+            if any("resourceFieldRef" in item for item in source.get("downwardAPI", {}).get("items", ())):
+                yield "resourceFieldRef in a file"
 
 
 def _containers(pod: Obj) -> list[Obj]:

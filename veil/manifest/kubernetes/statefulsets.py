@@ -181,18 +181,10 @@ def _texts(given: object) -> dict[str, str]:
 
 
 def status_of(workload: Obj) -> Obj:
-    """Returns what `kubectl get statefulsets` and `kubectl rollout status` look at."""
-    status, name = workload["status"] or {}, workload["metadata"]["name"]
-    updated = int(status.get("updatedReplicas", 0))
-    newest = f"{name}-{workload['metadata'].get('generation', 0)}"
-    is_rolled_out = updated >= int((workload.get("spec") or {}).get("replicas", 1))
+    """Returns what `kubectl get statefulsets` and `kubectl rollout status` look at. The API adds the revisions."""
+    status = workload["status"] or {}
     shown = {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
-    return shown | {
-        "availableReplicas": available_of(status),
-        "currentReplicas": updated,
-        "updateRevision": newest,
-        "currentRevision": newest if is_rolled_out else f"{name}-old",
-    }
+    return shown | {"availableReplicas": available_of(status), "currentReplicas": int(status.get("updatedReplicas", 0))}
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:

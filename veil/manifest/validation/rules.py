@@ -327,6 +327,9 @@ def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[
             yield (*path, "volumes", index), f"needs exactly one of {', '.join(VOLUME_KINDS)}"
         if "secret" in volume:
             yield from _secret(volume["secret"], (*path, "volumes", index, "secret"), sealed=sealed)
+        yield from _own_files(volume, (*path, "volumes", index))
+        for number, source in enumerate(volume.get("projected", {}).get("sources", [])):
+            yield from _own_files(source, (*path, "volumes", index, "projected", "sources", number))
         if ".." in volume.get("hostPath", {}).get("path", "").split("/"):
             yield (*path, "volumes", index, "hostPath", "path"), 'must not have ".." in it'
     yield from _logins(template.get("imagePullSecrets", []), volumes, (*path, "imagePullSecrets"), sealed=sealed)
@@ -334,6 +337,15 @@ def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, [])):
             yield from _mounts(container.get("volumeMounts", []), known, (*path, kind, index, "volumeMounts"))
+
+
+def _own_files(source: dict[str, Any], path: Path) -> Iterator[Broken]:
+    for index, item in enumerate(source.get("downwardAPI", {}).get("items", [])):
+        where = (*path, "downwardAPI", "items", index)
+        if ("fieldRef" in item) == ("resourceFieldRef" in item):
+            yield where, "needs exactly one of fieldRef, resourceFieldRef"
+        elif "resourceFieldRef" in item and "containerName" not in item["resourceFieldRef"]:
+            yield (*where, "resourceFieldRef"), "needs containerName"
 
 
 def _secret(secret: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:

@@ -8,6 +8,7 @@ from msgspec import structs
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
+from veil.agent.plan.variables import OWN_FIELDS
 from veil.errors import InvalidInput
 from veil.wire.claims import home_name
 from veil.wire.needs import ContainerResources
@@ -38,9 +39,11 @@ def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
 
 
 def _names(desired: DesiredInstance) -> set[str]:
-    """Returns the names of all containers, and every other name that a variable asks about."""
+    """Returns the names of all containers, and every other name that a variable or a file asks about."""
     containers = [*desired.spec["containers"], *(desired.spec.get("initContainers") or ())]
     values = [str(entry.get("value", "")) for container in containers for entry in container.get("env") or ()]
+    for volume in desired.spec.get("volumes") or ():
+        values += map(str, ((volume.get("secret") or {}).get(OWN_FIELDS) or {}).values())
     return {*(str(one["name"]) for one in containers), *(name for value in values for name in _ASKED_ABOUT.findall(value))}
 
 

@@ -88,13 +88,13 @@ class PodWriter:
         return {"runtimeClassName": found} if found else {}
 
     def _pod_security(self) -> Obj:
-        """An fsGroup makes a kubelet change the modes of all files, so a pod has one only for its claims."""
+        """An fsGroup makes a kubelet change the modes of all files, so a pod has one only for claims or by podRules."""
         fields: Obj = {
             "seccompProfile": {"type": "RuntimeDefault"},
             "supplementalGroups": list(dict.fromkeys(self.plan.containers[0].spec.groups)),
             "sysctls": [{"name": name, "value": value} for name, value in OPEN_TO_ALL_USERS.items()],
         }
-        if any(volume.kind is VolumeKind.CLAIM for volume in self.plan.volumes):
+        if any(volume.kind is VolumeKind.CLAIM or volume.file_group is not None for volume in self.plan.volumes):
             group = int((self.desired.spec.get("securityContext") or {}).get("fsGroup", CLAIMS_GROUP))
             fields |= {"fsGroup": group, "fsGroupChangePolicy": "OnRootMismatch"}
         return fields

@@ -1,5 +1,6 @@
 """With ``podRules`` a program finds what it finds under a kubelet. `make test-inside` compares these values with a real one."""
 
+import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,7 +9,9 @@ import pytest
 from tests.unit.agent.host import Host, instance
 from veil.agent.plan.references import in_place
 from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
+from veil.agent.volumes.directories import Volumes, volumes_of
 from veil.errors import InvalidInput
+from veil.pods.objects.planning import ASSUMED, plan_for_pod
 from veil.pods.objects.variables import words_of
 from veil.types import Obj
 from veil.wire.needs import ContainerResources
@@ -80,6 +83,29 @@ def test_a_folder_and_a_file_have_the_name_of_the_pod() -> None:
     for value in ("", "../up", "/etc", "$(status.podIP)"):
         with pytest.raises(InvalidInput):
             planned({"env": [{"name": "NAME", "value": value}], "volumeMounts": mounts}, volumes=volumes)
+
+
+def test_files_have_requests_and_limits_and_never_the_size_of_a_members_machine() -> None:
+    asked = {"limit": ("limits.memory", "main"), "request": ("requests.memory", "main"), "other": ("limits.memory", "absent")}
+    items = [{"path": path, "resourceFieldRef": {"resource": what, "containerName": of}} for path, (what, of) in asked.items()]
+    volumes, mounts = [{"name": "own", "downwardAPI": {"items": items}}], [{"name": "own", "mountPath": "/own"}]
+    (volume,) = planned({"volumeMounts": mounts}, volumes=volumes, podRules={}).volumes
+    assert (volume.files["limit"], volume.files["request"], volume.read_only) == (b"64", b"32", True)
+    template = {"containers": [{"name": "main", "image": "app:1", "volumeMounts": mounts}], "volumes": volumes}
+    (volume,) = plan_for_pod(replace(instance(), spec=in_place(template, {})), "n1").volumes
+    assert int(volume.files["other"]) == ASSUMED.memory_bytes
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files to any group")
+@pytest.mark.parametrize(("rules", "mode", "group"), [({"podRules": {}}, 0o440, 1001), ({}, 0o400, 0)])
+def test_the_fs_group_reads_a_secrets_files(tmp_path: Path, rules: Obj, mode: int, group: int) -> None:
+    secret = {"files": {"usual": "a", "own": "b"}, "defaultMode": 0o400, "modes": {"own": 0o600}}
+    template = {"volumes": [{"name": "keys", "secret": secret}], "securityContext": {"fsGroup": 1001}, **rules}
+    volumes = Volumes(tmp_path, make_memory=lambda point, size: None)
+    (volume,) = volumes_of(template, volumes.home("web")).values()
+    volumes.prepare("web", [volume], 0)
+    files = [(volume.source / name).stat() for name in ("usual", "own")]
+    assert [(file.st_mode & 0o777, file.st_gid) for file in files] == [(mode, group), (mode | 0o200, group)]
 
 
 @pytest.mark.looptime

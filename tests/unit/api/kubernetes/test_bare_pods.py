@@ -10,10 +10,11 @@ from tests.doubles.api import FakeNode, an_instance
 from tests.waiting import ENOUGH_S
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
-from veil.errors import AlreadyExists, NotFound
+from veil.errors import AlreadyExists, ManifestInvalid, NotFound
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.bare_pods import workload_of
 from veil.manifest.kubernetes.init_resources import in_template
+from veil.manifest.kubernetes.pod_rules import check_pod_rules
 from veil.manifest.validation.validate import validate_object
 from veil.rollout.instance import new_instance
 
@@ -175,3 +176,37 @@ async def test_one_without_an_instance_fills_its_columns(served: FakeNode) -> No
         ended = await client.get(PODS, "web", "default")
     columns = [(pod["status"]["veilReady"], pod["status"]["veilStatus"]) for pod in (waiting, ended)]
     assert columns == [("0/1", "Pending"), ("0/1", "Succeeded")]
+
+
+def with_files(*items: dict[str, Any], **metadata: object) -> dict[str, Any]:
+    volumes = [{"name": "own", "projected": {"sources": [{"downwardAPI": {"items": list(items)}}]}}]
+    return WEB | {"metadata": WEB["metadata"] | metadata, "spec": WEB["spec"] | {"volumes": volumes}}
+
+
+async def test_a_file_has_all_its_annotations_and_a_further_one_does_not_run_it_again(served: FakeNode) -> None:
+    def stored() -> object:
+        return served.store.get("Workload", "default", "web")["spec"]["template"].get("metadata")
+
+    annotations = {"builder": "a", "kubectl.kubernetes.io/last-applied-configuration": "{}"}
+    pod = with_files({"path": "a", "fieldRef": {"fieldPath": "metadata.annotations"}}, annotations=annotations)
+    async with served.client() as client:
+        await client.create(PODS, pod, "default")
+        assert stored() == {"annotations": {"builder": "a"}}
+        await client.patch(PODS, "web", {"metadata": {"annotations": {"seen": "yes"}}}, "default")
+        assert stored() == {"annotations": {"builder": "a"}}
+        await client.patch(PODS, "web", {"metadata": {"annotations": {"builder": "b"}}}, "default")
+        assert stored() == {"annotations": {"builder": "b", "seen": "yes"}}
+
+
+async def test_a_file_with_a_limit_names_its_container_and_needs_updated_nodes(served: FakeNode) -> None:
+    limit = {"path": "a", "resourceFieldRef": {"resource": "limits.cpu", "containerName": "web"}}
+    async with served.client() as client:
+        for item, message in (
+            ({"path": "a"}, "needs exactly one of fieldRef, resourceFieldRef"),
+            ({"path": "a", "resourceFieldRef": {"resource": "limits.cpu"}}, "needs containerName"),
+        ):
+            with pytest.raises(ManifestInvalid, match=message):
+                await client.create(PODS, with_files(item), "default")
+        await client.create(PODS, with_files(limit), "default")
+    with pytest.raises(ManifestInvalid, match="do not know resourceFieldRef in a file"):
+        check_pod_rules(workload_of(with_files(limit)), None, as_kubernetes=True, are_known=False)

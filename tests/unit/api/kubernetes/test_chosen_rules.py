@@ -94,3 +94,11 @@ def test_a_write_without_them_is_warned() -> None:
 async def test_an_error_names_the_written_field(client: ApiClient) -> None:
     with pytest.raises(ManifestInvalid, match=r"spec\.template\.spec\.subdomain"):
         await client.create(DEPLOYMENTS, written(DEPLOYMENTS, pods(subdomain="No name")), "default")
+
+
+async def test_a_job_can_retry_for_ever_once_all_nodes_know_that(client: ApiClient, served: FakeNode) -> None:
+    await client.create(JOBS, written(JOBS, pods(restartPolicy="Never") | {"backoffLimit": 2**31 - 1}), "default")
+    job = served.writer.applied[-1]
+    assert template_in(job).pop("podRules") == {}
+    with pytest.raises(ManifestInvalid, match="do not know a backoffLimit above 1000"):
+        check_pod_rules(job, None, as_kubernetes=True, are_known=False)

@@ -131,6 +131,11 @@ async def test_a_dry_run_deletes_nothing(served: FakeNode, value: str, code: int
     assert served.store.find("ConfigMap", "default", "conf")
 
 
+async def test_a_kind_that_is_only_shown_is_refused_for_that_reason(served: FakeNode) -> None:
+    code, status = await send(served, "POST", f"{APPS}/replicasets", body("apps/v1", "ReplicaSet", field(1, field(1, "web"))))
+    assert (code, "cannot be written" in status["message"]) == (405, True)
+
+
 async def test_a_write_on_an_old_version_is_a_conflict(served: FakeNode) -> None:
     _, made = await send(served, "POST", f"{CORE}/configmaps", config_map("1"))
     old = field(6, made["metadata"]["resourceVersion"])

@@ -11,7 +11,7 @@ import yaml
 from tests.unit.docs.proofs import ROOT
 from tests.unit.manifest.kubernetes.charts import manifest
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes.deployments import OWNER, deployment_of, replica_set, schema, workload_of
+from veil.manifest.kubernetes.deployments import OWNER, counts_of_newest, deployment_of, schema, workload_of
 from veil.manifest.kubernetes.forms import unheard
 from veil.manifest.kubernetes.pod_owners import ANNOTATED
 from veil.manifest.validation.validate import default, read, validate_object
@@ -347,13 +347,8 @@ def test_an_init_container_that_asks_for_more_than_it_gets_is_remarked_on() -> N
 )
 def test_a_replica_set_counts_the_pods_of_its_own_template(status: dict[str, Any], replicas: int, ready: int) -> None:
     """Helm waits for those of the newest: never for those that an upgrade replaces."""
-    metadata = {"name": "web", "namespace": "default", "uid": "1"}
-    workload = {**workload_of(web()), "metadata": metadata, "status": status}
-    revision = {"metadata": {"name": "web-4"}, "spec": {"revision": 4, "workload": {**workload, "status": {}}}}
-    newest, older = replica_set(revision, workload), replica_set(revision)
-    assert (newest["spec"]["replicas"], newest["status"]["replicas"]) == (3, replicas)
-    assert newest["status"].get("readyReplicas", 0) == ready
-    assert (older["spec"]["replicas"], older["status"]["replicas"]) == (0, 0)
+    counts = counts_of_newest(status)
+    assert (counts["replicas"], counts["readyReplicas"]) == (replicas, ready)
 
 
 @pytest.mark.parametrize(("value", "is_kept"), [("web", True), ("other", False)])

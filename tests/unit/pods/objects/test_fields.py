@@ -21,6 +21,7 @@ from veil.pods.objects.instance import objects_of
 from veil.types import Obj
 
 _IN_PLACE = "in_place makes files or variables of it, which count here: tests/unit/manifest/test_references.py"
+_OF_RESOURCE = ("resource", "containerName", "divisor")
 _ALWAYS = "what it can ask for is always so"
 
 REFUSED = {
@@ -69,7 +70,9 @@ ELSEWHERE = {
             *_under("containers.envFrom.secretRef.", "name", "optional"),
             *_under("containers.env.valueFrom.configMapKeyRef.", "name", "key", "optional"),
             *_under("containers.env.valueFrom.secretKeyRef.", "name", "key", "optional"),
-            *_under("containers.env.valueFrom.resourceFieldRef.", "resource", "containerName", "divisor"),
+            *_under("containers.env.valueFrom.resourceFieldRef.", *_OF_RESOURCE),
+            *_under("volumes.downwardAPI.items.resourceFieldRef.", *_OF_RESOURCE),
+            *_under("volumes.projected.sources.downwardAPI.items.resourceFieldRef.", *_OF_RESOURCE),
             *_under("containers.env.valueFrom.fieldRef.", "apiVersion", "fieldPath"),
         ),
         _IN_PLACE,
@@ -175,6 +178,16 @@ def test_a_pod_gets_its_indexed_name_shared_processes_and_expanded_folders() -> 
     pod = rendered(template).controller["spec"]["template"]["spec"]
     assert (pod["hostname"], pod["shareProcessNamespace"]) == (f"{DESIRED.workload}-{DESIRED.key.replica}", True)
     assert pod["containers"][0]["volumeMounts"][0]["subPath"] == "left"
+
+
+def test_a_members_kubelet_gives_the_files_to_the_fs_group() -> None:
+    template = {
+        "securityContext": {"fsGroup": 1001},
+        "volumes": [{"name": "keys", "secret": {"files": {"a": "b"}, "defaultMode": 0o400}}],
+        "containers": [container(volumeMounts=[{"name": "keys", "mountPath": "/keys"}])],
+    }
+    pods = [rendered(template | rules).controller["spec"]["template"]["spec"] for rules in ({"podRules": {}}, {})]
+    assert [pod["securityContext"].get("fsGroup") for pod in pods] == [1001, None]
 
 
 def test_no_pod_is_made_for_a_slot() -> None:

@@ -1,0 +1,89 @@
+"""Ties pods to the ReplicaSets and ControllerRevisions that show their templates, by the labels that Kubernetes' tools follow.
+
+Kubernetes names a template by its hash. Here its name is the number of the oldest revision that has it: a hash would let readers
+guess what is hidden from them. The labels are shown, and never stored.
+"""
+
+from veil.manifest.kubernetes import daemonsets, deployments, statefulsets
+from veil.manifest.kubernetes.controller_revisions import REVISION_HASH
+from veil.manifest.kubernetes.deployments import TEMPLATE_HASH
+from veil.objects import revisions
+from veil.rollout.instance import desired_of, observed_of
+from veil.rollout.state import TERMINATING, Observed
+from veil.store.objects import ObjectStore
+from veil.types import LABEL_WORKLOAD, Obj
+
+
+def hash_labels(revision: Obj, store: ObjectStore) -> dict[str, str]:
+    """Returns the label of the pods that have a Revision's template; nothing for kinds without revisions."""
+    workload = revision["spec"]["workload"]
+    if statefulsets.holds(workload):
+        return {REVISION_HASH: _original(revision, store)["metadata"]["name"]}
+    label = TEMPLATE_HASH if deployments.holds(workload) else REVISION_HASH if daemonsets.holds(workload) else ""
+    return {label: str(_original(revision, store)["spec"]["revision"])} if label else {}
+
+
+def replica_set_counts(revision: Obj, store: ObjectStore) -> tuple[int, Obj]:
+    """Returns how many pods the ReplicaSet of a Revision wants, and its status.
+
+    Of several with the present template the oldest has the pods, as in Kubernetes. After a rollback Helm looks there. Until the
+    newest template was looked at, the Workload has no counts.
+    """
+    workload = store.find("Workload", revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
+    if workload is not None and not _has_template(revision, workload):
+        pods = [pod for pod in _lasting(workload, store) if pod.generation == revision["spec"]["revision"]]
+        ready = sum(pod.ready for pod in pods)
+        return len(pods), {"replicas": len(pods)} | ({"readyReplicas": ready, "availableReplicas": ready} if ready else {})
+    if workload is None or _original(revision, store)["spec"]["revision"] != revision["spec"]["revision"]:
+        return 0, {"replicas": 0}
+    status = workload.get("status") or {}
+    is_observed = status.get("observedGeneration", 0) >= desired_of(workload).generation
+    return int(workload["spec"].get("replicas", 1)), deployments.counts_of_newest(status if is_observed else {})
+
+
+def with_revision(shown: Obj, workload: Obj, store: ObjectStore) -> Obj:
+    """Returns the Deployment or StatefulSet that shows ``workload``, with the revisions that it names."""
+    newest = desired_of(workload).generation
+    if shown["kind"] == deployments.KIND:
+        annotations = (shown["metadata"].get("annotations") or {}) | {deployments.REVISION: str(newest)}
+        return shown | {"metadata": shown["metadata"] | {"annotations": annotations}}
+    if "status" not in shown:
+        return shown
+    oldest = min((pod.generation for pod in _lasting(workload, store)), default=newest)
+    names = {"updateRevision": _name(workload, newest, store), "currentRevision": _name(workload, oldest, store)}
+    return shown | {"status": shown["status"] | names}
+
+
+def instances_of(workload: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns a Workload's Instances, as far as this node knows them."""
+    return store.grouped("Instance", _workload_of).of((workload["metadata"].get("namespace"), workload["metadata"]["name"]))
+
+
+def _workload_of(instance: Obj) -> tuple[object, ...]:
+    return instance["metadata"]["namespace"], instance["spec"].get("workload")
+
+
+def _lasting(workload: Obj, store: ObjectStore) -> list[Observed]:
+    return [pod for pod in map(observed_of, instances_of(workload, store)) if pod.phase != TERMINATING]
+
+
+def _name(workload: Obj, generation: int, store: ObjectStore) -> str:
+    name = f"{workload['metadata']['name']}-{generation}"
+    revision = store.find(revisions.KIND, workload["metadata"].get("namespace", ""), name)
+    return str(_original(revision, store)["metadata"]["name"]) if revision else name
+
+
+def _original(revision: Obj, store: ObjectStore) -> Obj:
+    """Returns the oldest Revision that has the same template."""
+    kept = revisions.of_workload(store, revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
+    older = (other for other in kept if other["spec"]["revision"] < revision["spec"]["revision"])
+    return next((other for other in older if _has_template(other, revision["spec"]["workload"])), revision)
+
+
+def _has_template(revision: Obj, workload: Obj) -> bool:
+    """As clients compare them, who see more than the stored template. Most differ there already."""
+    both = revision["spec"]["workload"], workload
+    if both[0]["spec"].get("template") != both[1]["spec"].get("template"):
+        return False
+    was, now = (deployments.deployment_of(one)["spec"].get("template") for one in both)
+    return bool(was == now)
