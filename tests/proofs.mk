@@ -74,6 +74,10 @@ test-virtual-node: setup $(PAIR) .setup/enforcer .setup/programs/jupyterhub .set
 test-conformance: setup $(PAIR) .setup/conformance ## Kubernetes' 91 [sig-node] conformance tests with Veil as the only worker (a quarter of an hour; Go builds them first; FOCUS= some; root)
 	@$(BIN)/python -m bench.virtual_node.conformance --focus "$${FOCUS:-}"
 
+# It has no way out of the machine: the tests name images that do not exist, at public registries.
+test-conformance-api: setup .setup/conformance ## Kubernetes' conformance tests of workloads and their volumes against Veil's own API (20 minutes; Go builds them first; FOCUS= some; root)
+	@unshare --net sh -c 'ip link set lo up && exec "$$@"' sh $(BIN)/python -m bench.conformance.api --focus "$${FOCUS:-}"
+
 PROGRAMS := $(patsubst tests/%.txt,.setup/%,$(wildcard tests/programs/*.txt)) .setup/programs/snakemake/wheels .setup/nextflow
 test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio ## Nextflow, Snakemake, Airflow, stern and Dask drive a cluster (ten minutes; Java, Maven; root)
 	@$(PYTEST) tests/programs

@@ -5,6 +5,9 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
+RACY = "Sometimes."
+"""A listed test whose reason begins so may also pass."""
+
 
 class Expected(NamedTuple):
     """How many tests a whole run has, and how many of them pass whatever the manual lists."""
@@ -30,17 +33,18 @@ def outcomes_in(report: str) -> dict[str, str]:
     return outcomes
 
 
-def listed_in(page: str) -> list[str]:
-    """Returns the tests that the page's section "Conformance" lists with a reason."""
+def listed_in(page: str) -> dict[str, str]:
+    """Returns the tests that the page's section "Conformance" lists, each with its reason."""
     section = page.partition("\n## Conformance\n")[2].partition("\n## ")[0]
-    return re.findall(r"^\| `(\[sig-\w+\] [^`]+)` \| \S.* \|$", section, re.MULTILINE)
+    return dict(re.findall(r"^\| `(\[sig-\w+\] [^`]+)` \| (\S.*) \|$", section, re.MULTILINE))
 
 
 def objections(outcomes: Mapping[str, str], page: str, whole: Expected | None) -> list[str]:
     """Returns what is wrong with a run; nothing if it is good. ``whole`` is None for a run of some tests."""
     failed, listed = [name for name, why in outcomes.items() if why], tuple(listed_in(page))
+    sure = tuple(row for row, reason in listed_in(page).items() if not reason.startswith(RACY))
     found = [f"the manual does not list: {name}" for name in failed if not name.startswith(listed)]
-    found += [f"the manual lists, but it passed: {name}" for name, why in outcomes.items() if not why and name.startswith(listed)]
+    found += [f"the manual lists, but it passed: {name}" for name, why in outcomes.items() if not why and name.startswith(sure)]
     if whole is None:
         return found if outcomes else ["no test ran"]
     found += [

@@ -47,3 +47,5 @@ def test_the_verdict(passed: int, failed: int, name: str, is_whole: bool, is_goo
 
 def test_a_listed_test_has_to_fail() -> None:
     assert objections({"[sig-node] known": ""}, PAGE, None) == ["the manual lists, but it passed: [sig-node] known"]
+    for why in ("", "no"):
+        assert objections({"[sig-node] known": why}, PAGE.replace("a reason", "Sometimes. A race"), None) == []

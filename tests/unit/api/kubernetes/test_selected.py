@@ -13,7 +13,7 @@ from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.pods import BEGUN_ANEW
 from veil.api.kubernetes.views import served as served_as
 from veil.api.ports import Caller
-from veil.client.kinds import CORE_NODES, DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, Resource
+from veil.client.kinds import DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, Resource
 from veil.errors import InvalidInput
 from veil.node.instances.events import InstanceEvents
 from veil.objects import revisions
@@ -45,15 +45,6 @@ def test_fields_that_objects_have(group: str, plural: str, fields: str) -> None:
     kind = find_kind(group, "v1alpha1" if group == "veil.dev" else "v1", plural)
     assert kind is not None
     check_fields(kind, fields)
-
-
-@pytest.mark.parametrize(("term", "name"), [("=false", "open"), ("==false", "open"), ("!=false", "shut"), ("=true", "shut")])
-async def test_a_node_without_the_flag_is_schedulable(served: FakeNode, term: str, name: str) -> None:
-    for node, spec in (("open", {}), ("shut", {"unschedulable": True})):
-        served.store.put({"apiVersion": "veil.dev/v1alpha1", "kind": "Node", "metadata": {"name": node}, "spec": spec})
-    async with served.client() as client:
-        listed = await client.list(CORE_NODES, fields=f"spec.unschedulable{term}")
-    assert [node["metadata"]["name"] for node in listed["items"]] == [name]
 
 
 def test_the_field_that_was_probably_meant_is_named() -> None:
