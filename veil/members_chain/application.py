@@ -3,6 +3,7 @@
 After a recovery, CometBFT's first heights repeat all older blocks. A new member therefore always gets the whole chain from it.
 """
 
+import asyncio
 import logging
 from collections.abc import Sequence
 
@@ -13,11 +14,11 @@ from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.history import MembershipHistory
 from veil.members_chain.mempool import BLOCK_REQUEST, TransactionCarrier, block_request
-from veil.members_chain.programs.comet_setup import comet_id
+from veil.members_chain.programs.comet_setup import BlockPace, comet_id
 from veil.members_chain.programs.geth import GethClient
 from veil.members_chain.registry import RegistryReader
 from veil.members_chain.rules import allowance
-from veil.members_chain.rules.blocks import BlockProposal, EvmBlock, Grant, next_time_s, objection, proposal_in
+from veil.members_chain.rules.blocks import LEAD_S, BlockProposal, EvmBlock, Grant, next_time_s, objection, proposal_in
 from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.rules.membership import TAKES_BLOCKS, ChainMembership
 from veil.members_chain.rules.removals import ChainParty, SignedRemoval, signatures_needed
@@ -45,12 +46,16 @@ class ChainApplication:
     head: EvmBlock
     """geth's newest block, once CometBFT has asked where to resume."""
 
-    def __init__(self, files: ChainFiles, genesis: Genesis, geth: GethClient, carrier: TransactionCarrier, clock: Clock) -> None:
+    def __init__(
+        self, files: ChainFiles, genesis: Genesis, geth: GethClient, carrier: TransactionCarrier, clock: Clock, pace: BlockPace
+    ) -> None:
         self._files = files
         self._genesis = genesis
         self._geth = geth
         self._carrier = carrier
         self._clock = clock
+        self._pace = pace
+        self._applied_s = clock.monotonic_s()
         self._history = MembershipHistory(files, genesis)
         self._registry = RegistryReader(geth, genesis.registry)
         self._decided = 0
@@ -107,6 +112,8 @@ class ChainApplication:
     async def propose(self, waiting: Sequence[bytes]) -> list[bytes]:
         if self._decided < self._genesis.start.number:
             return await self._repeated()
+        if next_time_s(self.head, self._clock.now_s()) > self._clock.now_s() + LEAD_S:
+            await asyncio.sleep(self._applied_s + self._pace.busy_s - self._clock.monotonic_s())
         time_s = next_time_s(self.head, self._clock.now_s())
         block = await self._geth.build(self.head, time_s, await self._grants(time_s))
         return [BlockProposal((block,), await self._removal_among(waiting)).to_bytes()]
@@ -157,7 +164,7 @@ class ChainApplication:
             if why := await self._geth.execute(block):
                 raise ChainUnavailable(f"geth refuses block {block.number}, which the validators decided: {why}")
             await self._geth.make_final(block)
-            self.head = block
+            self.head, self._applied_s = block, self._clock.monotonic_s()
             self._carrier.saw(block)
         self._decided = block.number
 

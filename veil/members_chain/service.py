@@ -130,7 +130,7 @@ class ChainService:
     @asynccontextmanager
     async def _consensus(self, *, signs: bool) -> AsyncIterator[ChainApplication]:
         carrier = TransactionCarrier(self._geth, self._comet)
-        application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock)
+        application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock, self._pace)
         async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
             # Only now has geth all blocks again that it had before a crash.

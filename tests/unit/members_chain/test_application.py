@@ -8,7 +8,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from tests.doubles.clocks import HandClock
+from tests.doubles.clocks import HandClock, LoopClock
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, Conflict, Forbidden
 from veil.members_chain import application
@@ -16,15 +16,16 @@ from veil.members_chain.application import ChainApplication
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.founding import prepare
 from veil.members_chain.mempool import HELD_BLOCKS, TransactionCarrier, block_request
-from veil.members_chain.programs.comet_setup import comet_id
+from veil.members_chain.programs.comet_setup import BlockPace, comet_id
 from veil.members_chain.programs.geth import GethClient, from_hex
 from veil.members_chain.recovery import ValidatorRecovery
 from veil.members_chain.registry import RegistryReader
 from veil.members_chain.rules.allowance import AccountState
-from veil.members_chain.rules.blocks import AHEAD_MAX_S, PRICE_LEAST_WEI, TIP_WEI, BlockProposal, EvmBlock, proposal_in
+from veil.members_chain.rules.blocks import AHEAD_MAX_S, LEAD_S, PRICE_LEAST_WEI, TIP_WEI, BlockProposal, EvmBlock, proposal_in
 from veil.members_chain.rules.genesis import ConsensusStart, Genesis, ValidatorBars
 from veil.members_chain.rules.membership import POWER, TAKES_BLOCKS, ChainMembership
 from veil.members_chain.rules.removals import ChainParty, SignedRemoval
+from veil.types import Clock
 
 A, B, C = (letter * 32 for letter in (b"a", b"b", b"c"))
 GENESIS = Genesis("test", 5, 0, "0x" + "11" * 20, (), ConsensusStart((A, B)))
@@ -62,9 +63,11 @@ def registry(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
     return membership
 
 
-async def started(directory: Path, geth: FakeGeth, genesis: Genesis = GENESIS) -> ChainApplication:
+async def started(directory: Path, geth: FakeGeth, genesis: Genesis = GENESIS, clock: Clock | None = None) -> ChainApplication:
+    """Blocks have no pace unless the test gives a clock."""
     prepare(directory, genesis, "localhost")
-    app = ChainApplication(ChainFiles(directory), genesis, geth, TransactionCarrier(geth, AsyncMock()), HandClock())
+    carrier, pace = TransactionCarrier(geth, AsyncMock()), BlockPace() if clock else BlockPace(busy_s=0)
+    app = ChainApplication(ChainFiles(directory), genesis, geth, carrier, clock or HandClock(), pace)
     await app.resume()
     return app
 
@@ -105,6 +108,27 @@ async def signed(*signers: LocalSigner, **changes) -> SignedRemoval:
 async def test_a_block_that_breaks_a_rule_gets_no_vote(app: ChainApplication, change) -> None:
     assert await app.accepts(await proposed(app))
     assert not await app.accepts(await proposed(app, **change))
+
+
+@pytest.mark.looptime
+async def test_a_few_blocks_follow_at_once_and_many_do_not_outrun_the_clock(tmp_path: Path) -> None:
+    clock, decided_s = LoopClock(), []
+    app = await started(tmp_path, FakeGeth(), clock=clock)
+    for _ in range(2 * AHEAD_MAX_S):
+        await decide(app)
+        decided_s.append(clock.monotonic_s())
+        assert app.head.time_s <= clock.now_s() + LEAD_S
+    assert decided_s[:5] == [0, 0, 0, 1, 2]
+
+
+@pytest.mark.looptime
+async def test_a_proposer_whose_clock_is_behind_waits_no_longer_than_one_pause(tmp_path: Path) -> None:
+    clock = LoopClock()
+    app = await started(tmp_path, FakeGeth(), clock=clock)
+    await decide(app)
+    clock.start_s -= AHEAD_MAX_S / 2
+    await decide(app)
+    assert clock.monotonic_s() == BlockPace().busy_s
 
 
 async def test_only_one_block_in_its_shortest_form_gets_a_vote(app: ChainApplication) -> None:

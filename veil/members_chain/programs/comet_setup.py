@@ -24,7 +24,10 @@ EVIDENCE_MAX_BYTES = 1 << 20
 
 @dataclass(frozen=True)
 class BlockPace:
-    """Holds the pauses between blocks. Timestamps are whole seconds and must grow, so faster blocks would outrun the clock."""
+    """Holds the pauses between blocks. Timestamps are whole seconds and must grow, so faster blocks outrun the clock.
+
+    ``busy_s`` is left out after a block that all validators have signed, until the chain is LEAD_S ahead.
+    """
 
     busy_s: float = 1
     idle_s: float = IDLE_S
@@ -88,6 +91,7 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str,
         "mempool.max_tx_bytes": 128 << 10,
         "mempool.max_txs_bytes": 32 << 20,
         "consensus.timeout_commit": f"{pace.busy_s}s",
+        "consensus.skip_timeout_commit": True,  # once no vote is missing; the proposer keeps the pace then
         "consensus.create_empty_blocks_interval": f"{pace.idle_s}s",
         "storage.discard_abci_responses": True,
         "tx_index.indexer": "null",
