@@ -50,7 +50,12 @@ def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
 
 def demand_in(row: ObjectRow | None) -> DemandEnvelope | None:
     """Returns the envelope of a Demand; None without a row, and for bytes that are none: the registry takes any."""
+    return _demand(row.envelope) if row is not None else None
+
+
+@lru_cache(maxsize=ENVELOPES_REMEMBERED)
+def _demand(data: bytes) -> DemandEnvelope | None:
     try:
-        return decode(row.envelope, DemandEnvelope) if row is not None else None
+        return decode(data, DemandEnvelope)
     except WireInvalid:
         return None
