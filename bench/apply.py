@@ -5,7 +5,7 @@ Kubernetes with two nodes gets the same file by ``kubectl apply``, and a Docker 
 create``. Every replica has a network of its own. All are up on this machine together and take turns, so that they meet the same
 noise; each has cleaned up before the next begins. Times are medians, and a ratio is that of the medians.
 
-For the row ``founded_three``, a cluster of ``veil dev up --founded`` with its members' chain takes the plain one's place.
+For the rows ``founded_…``, a cluster of ``veil dev up --founded`` with its members' chain takes the plain one's place.
 
 :mod:`bench.busy` says what a busy machine is, and :mod:`bench.at_rest` how memory is counted.
 """
@@ -36,6 +36,8 @@ PEERS = {"kubernetes": kubernetes.unavailable, "swarm": swarm.unavailable}
 
 # Each node of three offers a third of the machine, and all replicas must fit.
 THREE = Demand(replicas=3, cpu_milli=100)
+THREE_OWN = Demand(replicas=3, cpu_milli=50)
+"""A founded node lends half of its third. On two cores the rest holds these, but only two of THREE: the last has to borrow."""
 THIRTY = Demand(replicas=30, cpu_milli=50)
 BURST = Demand(workloads=20, replicas=3, cpu_milli=20)
 
@@ -63,7 +65,8 @@ ROWS = {
     "busy_three": Row("3 replicas, busy machine", THREE, busy=True),
     "busy_thirty": Row("30 replicas, busy machine", THIRTY, busy=True),
     "killed": Row("a killed container", THREE, kills=True),
-    "founded_three": Row("3 replicas, founded", THREE, founded=True),
+    "founded_three": Row("3 replicas, founded", THREE_OWN, founded=True),
+    "founded_borrowing": Row("3 replicas, one borrows", THREE, founded=True),
 }
 """A row NAME gives the fields NAME_s, and for each peer NAME_PEER_s and NAME_vs_PEER."""
 
