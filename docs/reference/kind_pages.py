@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from docs.reference.markdown import MADE, anchor, prose, table
-from veil.manifest.described_kinds import DescribedForm, fields_of, forms_of, kinds, required_in, type_name, value_sentences
+from veil.cli.objects.described_kinds import DescribedForm, fields_of, forms_of, kinds, required_in, type_name, value_sentences
 from veil.manifest.fates.describing import unhonoured_below
 from veil.manifest.schemas import Schema
 

@@ -21,6 +21,7 @@ RENAMING = {
     "ceremony/post/shelf.py": "creates its draft exclusively, under a random name",
     "ceremony/sealing_keys.py": "creates its draft exclusively, for another user",
     "chain/devchain.py": "falls back on an older file",
+    "cli/nodes/concrete_wheel.py": "moves a folder",
     "dev/access.py": "replaces a link",
     "mesh/blobs.py": "keeps downloads that run at the same time, or are resumed",
     "runtime/containerd/images/volume_files.py": "moves folders",

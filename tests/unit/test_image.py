@@ -22,7 +22,7 @@ def test_the_image_leaves_out_the_tests_and_the_evaluator() -> None:
 
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     left_out = names((ROOT / "packaging/image/left-out.txt").read_text().splitlines())
-    needless = names([*project["project"]["optional-dependencies"]["dev"], *project["dependency-groups"]["evaluator"]])
+    needless = names([*project["project"]["optional-dependencies"]["dev"], *project["dependency-groups"]["concrete"]])
     assert needless - left_out == {"types-protobuf"}, "libp2p asks for that one"
     assert left_out <= names((ROOT / "requirements.txt").read_text().splitlines())
     assert not left_out & names(project["project"]["dependencies"])

@@ -14,9 +14,9 @@ from hatchling.builders.wheel import WheelBuilder
 
 from veil import __version__
 from veil.cli.main import run
+from veil.cli.nodes.concrete_wheel import fetching
 from veil.errors import ConfigInvalid
 from veil.fhe.evaluation import installed
-from veil.fhe.evaluation.concrete_wheel import fetching
 from veil.fhe.kernel import build, instruction_sets
 
 ROOT = Path(__file__).parents[2]

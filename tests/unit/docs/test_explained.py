@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from tests.unit.docs.pages import DOCS, PAGES
 from veil.cli.main import veil
-from veil.manifest.described_kinds import fields_of, forms_of, kinds
+from veil.cli.objects.described_kinds import fields_of, forms_of, kinds
 from veil.manifest.schemas import APPLIED_KINDS, Schema
 
 

@@ -34,7 +34,8 @@ def install() -> None:
 
 def install_evaluator() -> None:
     """Installs what is missing, and says so on standard error. Raises ConfigInvalid, Unavailable."""
-    from veil.fhe.evaluation import concrete_wheel, installed
+    from veil.cli.nodes import concrete_wheel
+    from veil.fhe.evaluation import installed
 
     installed.check_processor()
     try:

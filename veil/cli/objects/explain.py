@@ -8,7 +8,7 @@ import click
 from veil.errors import ConfigInvalid, did_you_mean
 
 if TYPE_CHECKING:
-    from veil.manifest.described_kinds import DescribedForm
+    from veil.cli.objects.described_kinds import DescribedForm
     from veil.manifest.schemas import Schema
 
 WIDTH = 100
@@ -22,7 +22,7 @@ def explain(path: str, recursive: bool) -> None:
 
     A kind of Kubernetes is shown in Kubernetes' form, unless only Veil's own form has the field.
     """
-    from veil.manifest.described_kinds import fields_of, forms_of, kinds, type_name, value_sentences
+    from veil.cli.objects.described_kinds import fields_of, forms_of, kinds, type_name, value_sentences
     from veil.manifest.fates.describing import unhonoured_below
 
     word, *fields = path.split(".")
@@ -65,7 +65,7 @@ def _in_first_form(forms: Sequence["DescribedForm"], word: str, fields: Sequence
 
 def _field_in(form: "DescribedForm", word: str, fields: Sequence[str]) -> tuple["Schema", str]:
     """Returns a field's schema, and its fate if Veil does not honour it. Raises ConfigInvalid."""
-    from veil.manifest.described_kinds import fields_of
+    from veil.cli.objects.described_kinds import fields_of
     from veil.manifest.fates.describing import unhonoured_below
 
     part, fate = form.schema, ""
@@ -89,7 +89,7 @@ def _print_unhonoured(fates: dict[str, str]) -> None:
 
 
 def _print_fields(part: "Schema", path: str, indent: str, recursive: bool) -> None:
-    from veil.manifest.described_kinds import fields_of, required_in, type_name, value_sentences
+    from veil.cli.objects.described_kinds import fields_of, required_in, type_name, value_sentences
 
     for name, below in fields_of(part).items():
         needed = click.style(" -required-", fg="yellow") if name in required_in(part) else ""

@@ -56,6 +56,7 @@ class ChildEvaluator:
     FheUnavailable when no child stays alive.
     """
 
+    # Many arguments: a node sets four, and tests and benchmarks the limits.
     def __init__(
         self,
         material: EpochMaterial,

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from veil import subprocesses
+from veil.child import environment
 from veil.durable import replacing
 from veil.errors import Unavailable
 from veil.fhe.kernel import instruction_sets
@@ -63,7 +64,7 @@ def compile_to(command: Sequence[str], instructions: InstructionSet, target: Pat
         str(draft),
         *map(str, sorted(SOURCES.glob("*.c"))),
     ]
-    done = subprocesses.run([*command, *arguments], env=os.environ, capture_output=True, text=True, check=False)
+    done = subprocesses.run([*command, *arguments], env=environment("TMPDIR"), capture_output=True, text=True, check=False)
     if done.returncode:
         raise Unavailable(
             f"{command[0]} cannot compile the kernel for {instructions.name}: {done.stderr.strip()[-1000:]}",
