@@ -215,7 +215,13 @@ class ChildEvaluator:
         engines = _engines_from(self._engine)
         material = await self._read()
         for engine in engines:
-            child = await self._spawn(material, engine)
+            try:
+                child = await self._spawn(material, engine)
+            except FheUnavailable as error:
+                if engine != "kernel" or len(engines) == 1:
+                    raise
+                log.warning("%s; trying Concrete alone", error.message)
+                continue
             if child.known in self._known_answers:
                 log.info("evaluator %d of epoch %d is ready: %s", child.pid, self.epoch, child.engine)
                 self._child, self._engine = child, engine

@@ -27,6 +27,8 @@ void sincos(double x, double *s, double *c) { *s = sinl(x); *c = cosl(x); }
 
 NOTHING_COMPILED = "from veil.fhe.kernel import build; build.fastest_compiled = lambda: None"
 
+CRASHING_KERNEL = "import os, veil.fhe.kernel.engine as kernel; kernel.KernelEngine.switch = lambda *_: os._exit(132)"
+
 WRONG_KERNEL = """
 from veil.fhe.evaluation import evaluation_keys
 from veil.fhe.kernel.engine import KernelEngine
@@ -73,6 +75,12 @@ async def test_concrete_evaluates_where_nothing_is_compiled(world, monkeypatch: 
     in_children(monkeypatch, tmp_path, NOTHING_COMPILED)
     async with started(world.ceremony.material) as evaluator:
         assert evaluator.engine == "Concrete evaluates; `veil evaluator install` adds the faster kernel"
+
+
+async def test_concrete_evaluates_where_the_kernel_crashes(world, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    in_children(monkeypatch, tmp_path, CRASHING_KERNEL)
+    async with started(world.ceremony.material, start_attempts=1) as evaluator:
+        assert evaluator.engine == "Concrete evaluates"
 
 
 @pytest.mark.parametrize(
