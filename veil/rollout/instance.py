@@ -54,10 +54,10 @@ def _asked_in(workload: Obj) -> tuple[object, ...]:
 def desired_of(workload: Obj) -> Desired:
     """Returns what a Workload asks for; nothing at all once its deletion stops it.
 
-    Its generation is that of the template, as the API annotates it; where nothing says so, the object's own.
+    Its generation is that of the template, as the API annotates it; where nothing says so, the object's own, or else the first.
     """
     metadata, spec = metadata_of(workload), workload.get("spec", {})
-    generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata["generation"]
+    generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata.get("generation", 1)
     stops = bool(metadata.get("deletionTimestamp")) and RUNS_ON not in (metadata.get("annotations") or {})
     replicas = 0 if stops else int(spec.get("replicas", 1))
     record = ended(workload)
