@@ -101,7 +101,7 @@ async def test_the_owners_containers_run_out_of_their_own_memory(lender: Lender)
     await lender.start("guest", "dd if=/dev/zero bs=130M count=1 | (head -c 1 >/dev/null; echo holds; sleep 600)")
     await eventually(lambda: lender.output("guest"))
     await lender.start("owners", guest=False)
-    assert (await lender.shell("owners", "dd if=/dev/zero of=/dev/null bs=120M count=1; echo $?")).endswith("137")
+    assert "137" in (await lender.shell("owners", "dd if=/dev/zero of=/dev/null bs=120M count=1; echo $?")).splitlines()
     assert await lender.shell("guest", "pidof dd")
 
 
