@@ -27,7 +27,6 @@ from bench.running import Programs
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import INSTANCES, NODES
 from veil.client.kubeconfig import KubeConfig
-from veil.config import ENV_FILE, read_env_file, write_settings
 from veil.dev.layout import Layout
 from veil.dev.nodes import containerd_of
 from veil.dev.status import status_of
@@ -35,6 +34,7 @@ from veil.errors import NodeUnavailable
 from veil.runtime.daemon import available
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine.leftovers import cgroup_roots
+from veil.settings.loading import ENV_FILE, read_env_file, write_settings
 from veil.types import Obj
 
 NODE = "node-1"

@@ -5,11 +5,11 @@ from collections.abc import Mapping
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import ENV_FILE, read_env_file, write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.nodes import start_containerd, start_node, wait_ready
 from veil.dev.settings import SITE_PORTS, pod_network_of, subnet_of
 from veil.identity import Identity, peer_id_text
+from veil.settings.loading import ENV_FILE, read_env_file, write_settings
 from veil.types import Address
 from veil.wire.nodes import prove_possession
 

@@ -18,7 +18,6 @@ from unittest.mock import AsyncMock, Mock, patch
 from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.config import NodeSettings
 from veil.errors import ChainUnavailable, MeshUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Member, PeerState
@@ -35,6 +34,7 @@ from veil.placement.log.leaves import make_bound
 from veil.placement.rules.ranking import shard_of
 from veil.services.state import ServedInstance
 from veil.services.supervisor import CarrierSupervisor
+from veil.settings.node import NodeSettings
 from veil.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
 from veil.store.terms import TERM_BLOCKS
 from veil.store.writer import Writer

@@ -15,13 +15,13 @@ from typing import Any, NamedTuple, Protocol
 import kopf
 
 from veil.client.kinds import CRONJOBS, GROUP, VERSION, WORKLOADS, Obj, Resource
+from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.values.cron import CronSchedule
 from veil.manifest.withheld import withheld_from
 from veil.rollout.runs import LABEL_CRONJOB, Run, next_run_name, run_name, run_of, step
 from veil.types import rfc3339
-from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
 

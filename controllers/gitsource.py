@@ -25,17 +25,17 @@ import kopf
 from veil.client import kubeconfig
 from veil.client.api import ApiClient
 from veil.client.kinds import GITSOURCES, GROUP, VERSION, Obj
+from veil.concurrency.loops import Backoff, jittered
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import InvalidInput
 from veil.gitops.cluster import Cluster, SyncApi, owned_by
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 from veil.gitops.unforeseen import foreseen
 from veil.kube_rules.duration import parse_duration
-from veil.loops import Backoff, jittered
 from veil.manifest.withheld import withheld_from
-from veil.setting_values import hosts, paths
+from veil.settings.values import hosts, paths
 from veil.types import Random, SystemRandom, metadata_of, rfc3339
-from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 

@@ -16,8 +16,8 @@ import signal
 import sys
 from pathlib import Path
 
-from veil import memory
-from veil.log_format import Lines
+from veil.output.log_format import Lines
+from veil.processes import memory
 
 with memory.without_authorities():  # the controllers reach only their node; a child process fetches from Git
     import kopf

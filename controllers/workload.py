@@ -18,13 +18,13 @@ from typing import Any, NamedTuple, Protocol
 import kopf
 
 from veil.client.kinds import GROUP, INSTANCES, VERSION, WORKLOADS, Obj, Resource
+from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.rollout.instance import desired_of, new_instance, observed_of, seen, settles_s
 from veil.rollout.names import LABEL_WORKLOAD
 from veil.rollout.plan import is_steady, next_step
 from veil.rollout.state import TERMINATING
 from veil.types import metadata_of
-from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
 

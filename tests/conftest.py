@@ -19,7 +19,7 @@ import veil.chain.accounts  # noqa: F401 - a test that imported eth_account firs
 from tests import seeds
 from tests.guardian.runs import Run, begin
 from tests.slowness import SLOWDOWN
-from veil.memory import collect_rarely
+from veil.processes.memory import collect_rarely
 
 if TYPE_CHECKING:
     from tests.doubles.api import FakeNode

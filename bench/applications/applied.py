@@ -17,7 +17,6 @@ from veil.cli.main import run
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import INSTANCES, NAMESPACES, WORKLOADS
 from veil.client.kubeconfig import load
-from veil.config import load_settings
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
@@ -25,6 +24,7 @@ from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.node.runtimes import make_image_store
 from veil.runtime.images.busybox import busybox_layer, write_image
+from veil.settings.loading import load_settings
 from veil.types import Obj
 
 LOOK_S = 0.25

@@ -16,13 +16,13 @@ from pathlib import Path
 
 from veil.agent.machine import capacity, gpus
 from veil.cli.main import run
-from veil.config import ENV_FILE
 from veil.dev import start, up
 from veil.dev.layout import ClusterRecord, Layout
 from veil.dev.processes import spawn
 from veil.dev.settings import DevPlan
 from veil.dev.steps import Steps
 from veil.runtime.machine.mounts import mount_tmpfs
+from veil.settings.loading import ENV_FILE
 from veil.types import Figures
 
 NODES = 3

@@ -29,8 +29,8 @@ from veil.chain.events.pace import GAPS_KEPT
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import write_settings
 from veil.identity import Identity, peer_id_text
+from veil.settings.loading import write_settings
 from veil.types import Address
 from veil.wire.nodes import prove_possession
 

@@ -20,13 +20,13 @@ from pathlib import Path
 import trio
 
 from bench.mesh.cluster import CLUSTER
-from veil.config import MeshLimits
 from veil.identity import Identity
-from veil.memory import collect_rarely
 from veil.mesh import control
 from veil.mesh.control import Allow, AllowedPeer, MemberSeen, Ready, Setup
 from veil.mesh.meshd.daemon import Daemon
 from veil.mesh.ports import PeerState
+from veil.processes.memory import collect_rarely
+from veil.settings.groups import MeshLimits
 from veil.types import PeerId, SystemClock
 from veil.wire.codec import Message
 

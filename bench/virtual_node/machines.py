@@ -25,8 +25,8 @@ from tests.storms.machine import VEIL, Machine
 from veil.chain.transactions.signer import LocalSigner
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES
-from veil.config import read_env_file
 from veil.errors import NodeUnavailable
+from veil.settings.loading import read_env_file
 from veil.wire.policy import NEW_CLUSTER
 
 HOME = "home"

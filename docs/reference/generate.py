@@ -10,8 +10,9 @@ from pathlib import Path
 from docs.reference import cli_page, client_page, kind_pages, reasons_page
 from docs.reference.markdown import MADE, table
 from veil.access.table import READERS, Content, Party
-from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings, OidcSettings
 from veil.manifest.fates.marks import FATES
+from veil.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings
+from veil.settings.node import NodeSettings
 
 FOLDER = Path(__file__).parent
 

@@ -11,7 +11,6 @@ from tests.doubles.lending import SampleUsage, a_guest
 from tests.unit.node.backups.home import OLD, BackupHome
 from veil import __version__
 from veil.access.users import ApiUser, Credential, Grant
-from veil.config import NodeSettings
 from veil.console.login import Visitor
 from veil.console.sessions import Halves
 from veil.datasets.approvals import WaitingProgram
@@ -24,6 +23,7 @@ from veil.founding.report import add_keys, add_survival, empty_report
 from veil.identity import Identity, peer_id_text
 from veil.node.overview.datasets import ServedDatasets
 from veil.objects.assemble import API_VERSION
+from veil.settings.node import NodeSettings
 from veil.types import Obj, SystemClock, rfc3339
 from veil.wire.peers.use import ContainerFigures, InstanceUse
 

@@ -14,8 +14,8 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster, kill, restart_node
 from tests.waiting import eventually
 from veil.cli.ui import words
 from veil.client.kubeconfig import load
-from veil.config import ENV_FILE
 from veil.console.server import Console
+from veil.settings.loading import ENV_FILE
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 

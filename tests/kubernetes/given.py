@@ -8,7 +8,7 @@ from typing import Any
 from bench.kubernetes.cluster import Kubernetes
 from tests.waiting import until
 from veil.client.kubeconfig import KubeConfig
-from veil.config import KubernetesSettings
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 DEADLINE_S = 240.0

@@ -15,7 +15,6 @@ import yaml
 
 from tests.kubernetes.given import GivenNamespace, eventually
 from veil.agent.plan.keys import DesiredInstance
-from veil.config import KubernetesSettings
 from veil.identity import Identity
 from veil.pods.kinds import PODS
 from veil.pods.marks import ROLE, PodRole, instance_labels
@@ -25,7 +24,8 @@ from veil.services.gateway_supervisor import GatewaySupervisor
 from veil.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
-from veil.setting_values import Destination
+from veil.settings.groups import KubernetesSettings
+from veil.settings.values import Destination
 from veil.types import ClusterId, Generation, Obj, PeerId, ReplicaKey, Secret, SystemClock
 from veil.wire.codec import encode
 from veil.wire.objects import Resources, object_id

@@ -8,7 +8,8 @@ import pytest
 import yaml
 
 from tests.kubernetes.rendered import HELM, ROOT
-from veil.config import NO_SETTINGS, load_settings, settings_by_variable
+from veil.settings.loading import NO_SETTINGS, load_settings
+from veil.settings.node import settings_by_variable
 from veil.types import Obj
 
 pytestmark = pytest.mark.skipif(HELM is None, reason="there is no helm: `make .setup/clients` fetches it")

@@ -9,7 +9,6 @@ from bench.kubernetes.cluster import Kubernetes
 from bench.kubernetes.image import build_veil, load_veil
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
-from veil.config import KubernetesSettings
 from veil.pods.guard.heartbeat import PERIOD_S, LeaseHeartbeat
 from veil.pods.installation import guard_problem
 from veil.pods.kinds import CONTROLLERS, DEPLOYMENTS, JOBS, LEASES, PODS, STATEFULSETS
@@ -17,6 +16,7 @@ from veil.pods.marks import FENCED, GUARD_NAME, LEASE_NAME, ROLE, PodRole
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.room.placeholder import placeholder_pod
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Obj, SystemClock
 
 LONG_LEASE_S = 3600.0

@@ -8,7 +8,6 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.unit.pods.objects.instances import HERE, container, pod_of, rendered
 from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.node_checks import Level
-from veil.config import KubernetesSettings
 from veil.errors import Forbidden, InvalidInput
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.namespace import KubernetesNamespace
@@ -16,6 +15,7 @@ from veil.pods.network.pod_network import pod_network
 from veil.pods.network.trial import trial_pod
 from veil.pods.room.placeholder import placeholder_pod
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.settings.groups import KubernetesSettings
 from veil.types import Figures, Obj
 
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE)

@@ -17,7 +17,6 @@ from bench.kubernetes.image import build_veil, load_veil
 from tests.kubernetes import networked
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.networked import CLUSTER, PEERS_PORT, PORT, SERVER, NetworkedMember, service, wanted
-from veil.config import KubernetesSettings
 from veil.pods.kinds import NETWORK_POLICIES, PODS, SERVICES
 from veil.pods.marks import PodRole
 from veil.pods.namespace import KubernetesNamespace
@@ -26,7 +25,8 @@ from veil.pods.network.routing import NO_PORTS
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.services.meeting import make_token
 from veil.services.state import Meeting, ServedInstance, ServiceAddress
-from veil.setting_values import Destination
+from veil.settings.groups import KubernetesSettings
+from veil.settings.values import Destination
 from veil.types import Obj, SystemRandom
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, ReadPolicy, RuledWorkload

@@ -6,13 +6,13 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
 from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import KubernetesSettings
 from veil.pods.installation import InstallationCheck
 from veil.pods.kinds import SECRETS
 from veil.pods.marks import OWNER_NAME
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.rights import RIGHTS, missing_rights
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE)

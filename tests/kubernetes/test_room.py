@@ -10,7 +10,6 @@ import pytest
 from tests.kubernetes.given import GivenNamespace, eventually, give_namespace
 from tests.kubernetes.rendered import rendered
 from veil.client.mirror import Mirror
-from veil.config import KubernetesSettings
 from veil.errors import Forbidden
 from veil.kube_rules.quantity import parse_cpu
 from veil.pods.kinds import PODS, QUOTAS
@@ -19,6 +18,7 @@ from veil.pods.namespace import KubernetesNamespace
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import PERIOD_S, PlaceholderKeeper
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey, SystemClock, together
 
 GPU = "example.com/gpu"

@@ -27,10 +27,11 @@ from veil.client.api import ApiClient
 from veil.client.authorities import fingerprint_of
 from veil.client.blocking import token_config
 from veil.client.requests import Call
-from veil.config import NodeSettings, OidcSettings
 from veil.node.access.console import ConsoleListener
 from veil.node.access.listeners import Endpoint
 from veil.node.signin.capability import SignInCapability
+from veil.settings.groups import OidcSettings
+from veil.settings.node import NodeSettings
 from veil.signin.people import CONFIRM_S
 from veil.types import Obj, SystemRandom
 

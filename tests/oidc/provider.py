@@ -14,7 +14,7 @@ import pytest
 from yarl import URL
 
 from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.config import OidcSettings
+from veil.settings.groups import OidcSettings
 from veil.types import SystemClock
 
 PACKAGES = Path(__file__).parents[2] / ".setup" / "oidc" / "node_modules"

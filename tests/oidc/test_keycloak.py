@@ -16,7 +16,7 @@ from tests.doubles.ports import free_port
 from tests.oidc.office import ROOT, VEIL, open_office
 from tests.oidc.provider import ADA, TYPED, answers, trusting_session
 from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.config import OidcSettings
+from veil.settings.groups import OidcSettings
 from veil.types import SystemClock
 
 KEYCLOAK = ROOT / ".setup" / "keycloak"

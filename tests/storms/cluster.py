@@ -26,12 +26,12 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.client.api import ApiClient
 from veil.client.kinds import CORE_NAMESPACES, NODES
 from veil.client.kubeconfig import KubeConfig
-from veil.config import write_settings
 from veil.dev.keys import publish_epoch, run_dev_ceremony
 from veil.errors import NodeUnavailable, NotFound
 from veil.identity import Identity, peer_id_text
 from veil.runtime.images.busybox import build_busybox
 from veil.runtime.machine.mounts import unmount_below
+from veil.settings.loading import write_settings
 from veil.types import Address, PeerId, Secret
 from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession

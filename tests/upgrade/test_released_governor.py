@@ -18,7 +18,7 @@ from veil.chain.governance import deploy
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import LocalSigner
 from veil.channel.contract import channel_creation
-from veil.config import write_settings
+from veil.settings.loading import write_settings
 from veil.types import Address
 
 pytestmark = pytest.mark.chain

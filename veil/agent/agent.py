@@ -40,14 +40,14 @@ from veil.agent.status import runtime_unavailable
 from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import Volumes
 from veil.agent.warnings import InstanceWarnings
+from veil.concurrency.loops import kept_up, on_beat
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
-from veil.loops import kept_up, on_beat
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Figures, Random, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import InstanceStatus
-from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 

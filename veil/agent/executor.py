@@ -39,12 +39,12 @@ from veil.agent.status import (
 )
 from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import VolumeKind, Volumes
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
 from veil.manifest.job_policies import forgives_nodes
 from veil.outbound.routes import ROUTES, own_address
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.ports import ContainerSpec, JoiningRuntime, Runtime
-from veil.slots import NamespaceSlots
 from veil.store.journal import RestartRow
 from veil.types import Clock, ReplicaKey
 

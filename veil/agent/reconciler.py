@@ -34,9 +34,9 @@ from veil.agent.status import (
     waiting_for_coordinator,
 )
 from veil.agent.volumes.directories import VolumeKind
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.runtime.ports import Container, ContainerState
-from veil.slots import NamespaceSlots
 from veil.store.journal import RestartRow
 from veil.types import NO_NAMESPACE, NamespaceId, ReplicaKey
 from veil.wire.peers.containers import OOM_KILLED

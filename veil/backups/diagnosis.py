@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.repositories import ClaimRepository, S3Place
 from veil.confinement.jail import EXIT_UNCONFINED
-from veil.printable import printable
+from veil.output.printable import printable
 
 QUOTED_MAX = 240
 """How many characters of restic's words a message repeats."""

@@ -19,11 +19,11 @@ from veil.backups.repositories import ClaimRepository, FolderPlace
 from veil.backups.restoring import restore_copy, restore_obstacle
 from veil.backups.session import ResticSession
 from veil.backups.snapshots import SERIES, SNAPSHOTS_MAX, MadeBackup, RestoredBackup, StoredBackup, chosen
-from veil.config import BackupSettings
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import InvalidInput
 from veil.outbound.hosts import Hosts
 from veil.runtime.machine.disk_use import remove_tree
-from veil.slots import NamespaceSlots
+from veil.settings.groups import BackupSettings
 
 LIST_TIMEOUT_S = 120
 """How long a list may take. A person waits for it."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from veil.backups.invocation import DATA
-from veil.printable import printable
+from veil.output.printable import printable
 
 NAMED_MAX = 10
 """How many files a message names."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.repositories import ClaimRepository
 from veil.backups.space import SpaceWatch
-from veil.config import BackupSettings
+from veil.settings.groups import BackupSettings
 
 
 def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, create: bool) -> Path | None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from veil.backups.relay import INSIDE
 from veil.backups.repositories import ClaimRepository, S3Place, SftpPlace
-from veil.config import BackupSettings
+from veil.settings.groups import BackupSettings
 
 RESTIC, SSH, AUTHORITIES = "/veil/restic", "/veil/ssh", "/veil/authorities"
 DATA, REPOSITORY, TARGET, CACHE = "/data", "/repository", "/restored", "/cache"

@@ -16,11 +16,11 @@ from typing import Any
 
 import psutil
 
-from veil import subprocesses
 from veil.backups.diagnosis import RETRYING, is_hopeless
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import RepositoryRelay
 from veil.confinement import jail
+from veil.processes import subprocesses
 
 WATCH_PERIOD_S = 0.2
 """How often the limits are checked."""

@@ -15,9 +15,9 @@ from veil.backups.relay import RepositoryRelay, inside_address
 from veil.backups.repositories import ClaimRepository, FolderPlace, SftpPlace
 from veil.backups.snapshots import StoredBackup, read_snapshots
 from veil.backups.space import SpaceWatch, free_bytes
-from veil.config import BackupSettings
 from veil.confinement import jail
 from veil.outbound.hosts import Hosts
+from veil.settings.groups import BackupSettings
 
 CACHE_MAX_BYTES = 2 << 30
 """What restic may keep on the node's disk of a repository's index and directories. Without that much room it keeps nothing."""

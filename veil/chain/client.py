@@ -156,7 +156,7 @@ class RegistryChain(OrganisationsClient):
     @contextlib.contextmanager
     def _counted(self, function: str) -> Iterator[None]:
         """Wraps one transaction: polls the chain more often around it, and counts its result."""
-        from veil import metrics  # commands that only read start faster without it
+        from veil.monitoring import metrics  # commands that only read start faster without it
 
         self.expect(f"{function} is on its way")
         result = "unknown"

@@ -22,10 +22,10 @@ from pathlib import Path
 
 import msgspec
 
-from veil import subprocesses
 from veil.chain.endpoints.rpc import Rpc
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ChainUnavailable, ConfigInvalid
+from veil.processes import subprocesses
 from veil.types import Address, Clock, SystemClock
 
 log = logging.getLogger(__name__)

@@ -16,10 +16,11 @@ from pathlib import Path
 
 import click
 
-from veil import __version__, screen
+from veil import __version__
 from veil.cli.groups import CommandGroup
 from veil.cli.output import print_error
 from veil.errors import ConfigInvalid, VeilError
+from veil.output import screen
 
 SECTIONS = {
     "Run workloads": {

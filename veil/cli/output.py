@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from veil.errors import ManifestInvalid, VeilError
-from veil.printable import indented, printable, printable_json
+from veil.output.printable import indented, printable, printable_json
 
 _GOOD = {"True", "true", "Running", "Succeeded", "Active", "AllPlaced", "Available"}
 _BAD = {
@@ -106,7 +106,7 @@ def progress(text: str) -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty():
         yield lambda text: None
         return
-    from veil.terminal import TerminalWriter
+    from veil.output.terminal import TerminalWriter
 
     with TerminalWriter(sys.stderr).spinner(text) as show:
         yield show

@@ -13,8 +13,8 @@ from typing import Annotated
 
 import msgspec
 
-from veil import subprocesses
 from veil.errors import ConfigInvalid
+from veil.processes import subprocesses
 from veil.types import Clock, Obj
 
 RENEW_BEFORE_S = 10.0

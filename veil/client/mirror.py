@@ -8,8 +8,8 @@ from typing import Protocol
 from veil.client.answers import Change
 from veil.client.blocking import WATCH_QUIET_MAX_S
 from veil.client.kinds import Resource
+from veil.concurrency.loops import Backoff
 from veil.errors import Conflict, VeilError
-from veil.loops import Backoff
 from veil.types import Obj
 
 log = logging.getLogger(__name__)

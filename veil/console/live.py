@@ -15,9 +15,9 @@ from typing import Any
 import msgspec
 from aiohttp import WSMsgType, web
 
+from veil.concurrency.loops import Backoff
 from veil.console.relay import HEARTBEAT_S
 from veil.console.upstream import FAILURES, Upstream
-from veil.loops import Backoff
 from veil.types import Obj
 
 FOLLOWED_MAX = 256

@@ -7,7 +7,7 @@ from typing import Any
 from veil.datasets.approvals import Approval, WaitingProgram, command_words
 from veil.datasets.judging import DatasetTerms
 from veil.datasets.programs import DatasetProgram
-from veil.printable import printable
+from veil.output.printable import printable
 from veil.types import rfc3339
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 import msgspec
 
 from veil.datasets.record import RecordEntry, RecordEvent
-from veil.printable import printable
+from veil.output.printable import printable
 
 _WHAT = {
     RecordEvent.RULES: "The site set the rules",

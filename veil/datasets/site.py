@@ -9,7 +9,6 @@ from pathlib import Path
 
 import msgspec
 
-from veil.config import NodeSettings
 from veil.datasets.approvals import Approval, Approvals, WaitingProgram, WaitingPrograms
 from veil.datasets.judging import DatasetTerms
 from veil.datasets.programs import DatasetProgram
@@ -18,6 +17,7 @@ from veil.datasets.rules import Dataset
 from veil.datasets.rules_file import DEFAULT_FILE, datasets_in, read_content
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, NotFound, VeilError
+from veil.settings.node import NodeSettings
 from veil.types import Clock
 from veil.wire.datasets import APPROVED_OWNERS_MAX
 

@@ -12,7 +12,6 @@ from pathlib import Path
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.keys import grace_of
 from veil.agent.plan.spec import GRACE_DEFAULT_S
-from veil.config import ENV_FILE, load_settings
 from veil.dev.layout import Layout, NodeRecord
 from veil.dev.nodes import CONTAINERD_NAMESPACE, containerd_of
 from veil.errors import VeilError
@@ -23,6 +22,7 @@ from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.services.supervisor import end
+from veil.settings.loading import ENV_FILE, load_settings
 
 log = logging.getLogger(__name__)
 

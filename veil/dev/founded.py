@@ -11,11 +11,8 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from veil import subprocesses
 from veil.chain.devchain import DevChain
 from veil.chain.transactions.signer import LocalSigner
-from veil.child import OUTSIDE, environment
-from veil.config import load_settings
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.anvil import FUNDS_ETHER, start_anvil
 from veil.dev.layout import ORGANISATIONS, ClusterRecord, Layout, NodeRecord
@@ -27,6 +24,9 @@ from veil.dev.steps import Steps
 from veil.errors import NodeUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.members_chain.programs.install import FOLDERS, install_programs, missing_programs
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
+from veil.settings.loading import load_settings
 from veil.types import Address
 
 CLUSTER = "research"

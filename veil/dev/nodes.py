@@ -10,7 +10,6 @@ from pathlib import Path
 from veil.client.api import ApiClient
 from veil.client.kinds import NODES
 from veil.client.kubeconfig import KubeConfig
-from veil.config import ENV_FILE
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.processes import is_alive, record_of, spawn
 from veil.dev.steps import Steps
@@ -20,6 +19,7 @@ from veil.members_chain.status import chain_status
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import build_busybox, load_busybox
+from veil.settings.loading import ENV_FILE
 
 CONTAINERD_NAMESPACE = "veil"
 READY_TIMEOUT_S = 120.0

@@ -8,8 +8,8 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from veil import subprocesses
 from veil.dev.layout import ProcessRecord
+from veil.processes import subprocesses
 
 STOP_GRACE_S = 15.0
 """How long a process may take to end by itself before it is killed."""

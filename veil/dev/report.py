@@ -20,7 +20,7 @@ from veil.errors import NotFound
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads.difference import DIFFERENCE_BYTES
 from veil.mesh.blobs import BlobStore
-from veil.terminal import BoxedTable, StyledText, TerminalWriter
+from veil.output.terminal import BoxedTable, StyledText, TerminalWriter
 from veil.types import NOTHING, Digest
 from veil.wire.codec import decode
 from veil.wire.dealers import decode_epoch

@@ -8,11 +8,11 @@ from ipaddress import IPv4Network
 
 from veil.agent.network.own_block import routes_into
 from veil.ceremony.keyplan import KeyPlan
-from veil.config import MeshLimits
 from veil.dev.layout import Layout
 from veil.dev.nodes import CONTAINERD_NAMESPACE, containerd_of
 from veil.mesh.loopback import DEV_MACHINES
 from veil.outbound.routes import ROUTES
+from veil.settings.groups import MeshLimits
 from veil.wire.policy import NEW_CLUSTER, changed
 
 PLAIN = {

@@ -7,7 +7,7 @@ from typing import Any
 
 from veil.dev.layout import ORGANISATIONS, Layout, NodeRecord
 from veil.dev.processes import is_alive
-from veil.terminal import BoxedTable, StyledText, TerminalWriter
+from veil.output.terminal import BoxedTable, StyledText, TerminalWriter
 
 
 def status_of(layout: Layout) -> dict[str, Any]:

@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from veil.terminal import StyledText, TerminalWriter
+from veil.output.terminal import StyledText, TerminalWriter
 
 
 class Steps:

@@ -10,7 +10,6 @@ from veil.chain.governance.deploy import deploy_registry
 from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import CORE_NAMESPACES
-from veil.config import write_settings
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.anvil import FUNDS_ETHER, start_anvil
 from veil.dev.keys import publish_epoch, run_dev_ceremony
@@ -20,6 +19,7 @@ from veil.dev.nodes import api_of, make_containerds, start_node, wait_ready
 from veil.dev.settings import PLAIN, PLAIN_POLICY, DevPlan, shared_host
 from veil.dev.steps import Steps
 from veil.identity import Identity, peer_id_text
+from veil.settings.loading import write_settings
 from veil.types import Address, Secret
 from veil.wire.dealers import ONE_DEALER
 from veil.wire.nodes import prove_possession

@@ -4,10 +4,10 @@ import asyncio
 import sys
 from collections.abc import Sequence
 
-from veil import subprocesses
-from veil.child import environment
 from veil.errors import DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
+from veil.processes import subprocesses
+from veil.processes.child import environment
 
 
 async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float) -> list[bytes]:

@@ -5,11 +5,11 @@ from pathlib import Path
 
 from msgspec import structs
 
-from veil.config import ENV_FILE, read_env_file
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid
 from veil.founding.invitation import Charter, CheckpointLine, InvitationLine
 from veil.mesh.own_address import own_address
+from veil.settings.loading import ENV_FILE, read_env_file
 from veil.wire.codec import Message, decode, encode
 
 FILE = "founding"

@@ -23,7 +23,7 @@ from veil.identity import Identity
 from veil.inbound.web_port import WebPort
 from veil.members_chain.files import ChainFiles
 from veil.mesh.loopback import EVERYWHERE, listen_host
-from veil.printable import printable
+from veil.output.printable import printable
 from veil.services.encryption import server_context
 from veil.types import Address, Clock
 from veil.wire.codec import Message, decode, encode

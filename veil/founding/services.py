@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, Unavailable
 from veil.founding.answers import read_answers
 from veil.members_chain.programs.install import FOLDERS
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 from veil.runtime.machine.detached import read_record, spawn
 
 Service = Literal["chain", "node"]

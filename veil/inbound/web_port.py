@@ -17,14 +17,14 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from aiohttp.web_protocol import RequestHandler
 
-from veil.deadlines import Deadline, rest
+from veil.concurrency.deadlines import Deadline, rest
 from veil.mesh.admission import Admission, Rate, network_of
 
 log = logging.getLogger(__name__)
 
 HANDSHAKE_S = 5.0
 HEADER_S = 10.0
-"""For the whole header of a connection's first request. Both are in the node's own time (:mod:`veil.deadlines`): that the node is
+"""For the whole header of a connection's first request. Both are in the node's own time: that the node is
 busy shuts nobody out."""
 
 HANDSHAKE_MAX_S = 600.0

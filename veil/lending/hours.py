@@ -9,7 +9,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from veil.errors import InvalidInput
-from veil.setting_values import hours as daily_hours
+from veil.settings.values import hours as daily_hours
 
 DAY_MINUTES = 24 * 60
 SPANS_MAX = 32

@@ -11,10 +11,10 @@ from pathlib import Path
 import msgspec
 
 from veil.chain.transactions.signer import Signer
+from veil.concurrency.loops import RETRY_MAX_S, Backoff
 from veil.durable import replace_file
 from veil.errors import ChainUnavailable, Conflict, StorageUnavailable, VeilError
 from veil.identity import Identity
-from veil.loops import RETRY_MAX_S, Backoff
 from veil.members_chain import peers
 from veil.members_chain.application import ChainApplication
 from veil.members_chain.drain import WITHDRAWING, answer_drain

@@ -16,12 +16,12 @@ from typing import SupportsIndex
 
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
-from veil import subprocesses
+from veil.concurrency.loops import cleanup_timeout
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
-from veil.log_format import level_of
-from veil.loops import cleanup_timeout
 from veil.mesh import control
 from veil.mesh.control import Leave, Ready, StartFailed
+from veil.output.log_format import level_of
+from veil.processes import subprocesses
 from veil.types import Secret
 from veil.wire.codec import Message
 

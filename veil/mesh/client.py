@@ -12,8 +12,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
-from veil import errors, metrics
-from veil.config import MeshLimits
+from veil import errors
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.blobs import BlobStore
@@ -41,6 +40,8 @@ from veil.mesh.listening import Addressing, ListenPorts
 from veil.mesh.messages import DEADLINE_MAX_S, PROTOCOL_NAME_MAX
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach, Trial
 from veil.mesh.sealing import open_reply, open_request, seal_reply, seal_request
+from veil.monitoring import metrics
+from veil.settings.groups import MeshLimits
 from veil.types import PEER_ID_BYTES, ClusterId, Digest, PeerId, Random, SystemRandom
 from veil.wire.codec import Message
 

@@ -35,7 +35,7 @@ class Setup(Message, frozen=True, tag="setup"):
     preset: str
     blobs: str
     limits: dict[str, int]
-    """The fields of :class:`veil.config.MeshLimits`."""
+    """The fields of :class:`veil.settings.groups.MeshLimits`."""
     capture: str = ""
     mdns: bool = False
     announce: tuple[str, ...] = ()

@@ -9,9 +9,9 @@ from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 
-from veil.config import ENV_FILE, read_env_file
 from veil.errors import ConfigInvalid
 from veil.mesh.addresses import parse_place, split_peer
+from veil.settings.loading import ENV_FILE, read_env_file
 
 SETTING = "VEIL_LIBP2P_ANNOUNCE"
 

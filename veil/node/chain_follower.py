@@ -8,11 +8,11 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 
-from veil import metrics
 from veil.chain.events.history import keep_up
 from veil.chain.ports import BlockEvents, Chain
 from veil.chain.standstill import Standstill
 from veil.errors import VeilError
+from veil.monitoring import metrics
 from veil.store.projection import Projection
 from veil.types import Clock
 

@@ -8,12 +8,12 @@ from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
+from veil.concurrency.loops import Backoff, cleanup_timeout
 from veil.errors import ConfigInvalid
-from veil.loops import Backoff, cleanup_timeout
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.replicas import Coordinates, object_of
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)

@@ -6,13 +6,13 @@ from collections.abc import Callable
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.volumes.dataset_mounts import check_folder
-from veil.config import NodeSettings
 from veil.datasets.admission import DatasetAdmission, WorkloadFacts
 from veil.datasets.images import DatasetImages
 from veil.datasets.rules import Dataset
 from veil.datasets.site import DatasetFiles, DatasetSite, bypass
 from veil.errors import NotFound
 from veil.node.view import NodeView
+from veil.settings.node import NodeSettings
 from veil.types import Clock, ClusterId, ObjectId, namespace_of
 from veil.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 

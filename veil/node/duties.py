@@ -4,7 +4,6 @@ import asyncio
 import logging
 from functools import cached_property, partial
 
-from veil import memory
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
 from veil.lending.hours import is_within
@@ -33,6 +32,7 @@ from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
+from veil.processes import memory
 from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.wire.claims import opened_size
 from veil.wire.steering import place_of

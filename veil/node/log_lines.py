@@ -13,8 +13,8 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any, TextIO
 
-from veil.log_format import Lines
-from veil.printable import printable_json
+from veil.output.log_format import Lines
+from veil.output.printable import printable_json
 
 TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 
+from veil.concurrency.loops import RETRY_FIRST_S, RETRY_MAX_S, on_beat
+from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import ChainStands
-from veil.loops import RETRY_FIRST_S, RETRY_MAX_S, on_beat
-from veil.work_queue import RetryPauses, WorkQueue
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)
 """The pauses are firm because many changes poke a loop, and hardly one of them mends what it fails at."""

@@ -11,13 +11,12 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import partial
 
-from veil import traces
 from veil.chain.missing_blocks import MissingBlocks
-from veil.config import NodeSettings
+from veil.concurrency.loops import kept_up
 from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text
-from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
+from veil.monitoring import traces
 from veil.node.conditions.standstill import StandstillWatch
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
@@ -27,6 +26,7 @@ from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
+from veil.settings.node import NodeSettings
 from veil.types import Obj
 
 log = logging.getLogger(__name__)

@@ -2,8 +2,8 @@
 
 from veil.agent.machine.consent import Consent
 from veil.agent.plan.runtime_classes import RuntimeClasses
-from veil.config import NodeSettings
 from veil.runtime.images.oci import architecture
+from veil.settings.node import NodeSettings
 from veil.wire.offers import NodeOffers
 
 

@@ -8,7 +8,6 @@ from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
 from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
 from veil.identity import DiskKey
 from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes, only_own_kernels
@@ -21,6 +20,8 @@ from veil.runtime.process import ProcessRuntime
 from veil.services.policies import FREE
 from veil.services.state import ServedInstance
 from veil.services.supervisor import CarrierSupervisor
+from veil.settings.loading import docker_files
+from veil.settings.node import NodeSettings
 from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75

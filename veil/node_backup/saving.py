@@ -10,13 +10,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from veil import __version__
-from veil.config import ENV_FILE, read_env_file
 from veil.errors import ConfigInvalid, Unavailable
 from veil.founding.answers import members_answers, read_answers
 from veil.identity import Identity
 from veil.members_chain.files import ChainFiles
 from veil.node_backup.archive import BackupHead, Entries, NodeBackup
 from veil.node_backup.contents import MIXED_FOLDERS, FileFate, fates_in
+from veil.settings.loading import ENV_FILE, read_env_file
 from veil.store.journal.excerpt import excerpt_of
 
 READINGS_MAX = 10

@@ -8,7 +8,7 @@ each content that arrives gives the others of that member their time anew.
 import asyncio
 from collections import defaultdict
 
-from veil.deadlines import Deadline
+from veil.concurrency.deadlines import Deadline
 from veil.errors import DeadlineExceeded
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh

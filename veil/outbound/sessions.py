@@ -11,8 +11,8 @@ from yarl import URL
 from veil.errors import Forbidden
 from veil.outbound.answers import ServerAnswer, as_request_failures
 from veil.outbound.hosts import ANYWHERE, Hosts
+from veil.outbound.proxies import proxy_for
 from veil.outbound.servers import Server
-from veil.proxies import proxy_for
 
 
 class _Resolver(aiohttp.ThreadedResolver):

@@ -20,12 +20,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from veil.errors import FheUnavailable, VeilError
-from veil.memory import give_back
 from veil.mesh.ports import Mesh, PeerState
 from veil.objects.padded import ProvenPad
 from veil.placement.core import Core
 from veil.placement.effects import PADS, AskPads, CheckPads, DropContent, Effects, MakePads
 from veil.placement.winner.pads import maker
+from veil.processes.memory import give_back
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import Message, decode, encode
 from veil.wire.placement.pads import PadsAnswer, PadsQuestion, PadsVouched

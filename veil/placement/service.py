@@ -12,9 +12,9 @@ from functools import partial
 from typing import Any
 
 from veil.chain.ports import Chain
+from veil.concurrency.loops import Backoff
 from veil.errors import Conflict, NotYet, VeilError
 from veil.identity import Identity
-from veil.loops import Backoff
 from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.placement.committee.pads import PadStore

@@ -22,9 +22,9 @@ from pathlib import Path
 
 import psutil
 
-from veil import subprocesses
 from veil.durable import replacing
 from veil.errors import ContainerFailed, DeadlineExceeded, NotFound
+from veil.processes import subprocesses
 from veil.runtime.ids import check_id
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PullPolicy

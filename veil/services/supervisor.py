@@ -17,8 +17,8 @@ from typing import Any
 import msgspec
 from msgspec import structs
 
-from veil.child import environment
 from veil.errors import ContainerFailed
+from veil.processes.child import environment
 from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, move_into, set_limits
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
 from veil.services import proxy

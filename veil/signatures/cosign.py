@@ -10,8 +10,8 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from veil import child, subprocesses
 from veil.errors import RuntimeFailed
+from veil.processes import child, subprocesses
 from veil.signatures.bundles import SIGNS_IMAGE
 from veil.signatures.signers import ImageSigner, root_parts
 from veil.signatures.stored import StoredSignatures

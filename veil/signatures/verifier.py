@@ -7,6 +7,7 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import NamedTuple
 
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import DeadlineExceeded, ImageUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.reference import has_registry, parse_reference
@@ -15,7 +16,6 @@ from veil.signatures.cosign import Cosign
 from veil.signatures.signers import ImageSigner
 from veil.signatures.stored import signatures_of
 from veil.signatures.verified import VerifiedImages
-from veil.slots import NamespaceSlots
 from veil.types import NO_NAMESPACE, Clock, NamespaceId
 
 log = logging.getLogger(__name__)

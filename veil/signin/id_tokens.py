@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from joserfc import jwk, jws, jwt
 from joserfc.errors import ExpiredTokenError, JoseError
 
-from veil.config import OidcSettings
 from veil.errors import Forbidden
+from veil.settings.groups import OidcSettings
 from veil.types import Obj
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512")

@@ -19,12 +19,12 @@ from urllib.parse import quote_plus, urlencode
 import msgspec
 from joserfc.jwk import Key
 
-from veil.config import OidcSettings
-from veil.deadlines import Deadline
+from veil.concurrency.deadlines import Deadline
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Forbidden, RequestFailed, Unavailable, VeilError
 from veil.outbound.hosts import ANYWHERE
 from veil.outbound.sessions import Requests
+from veil.settings.groups import OidcSettings
 from veil.signin.id_tokens import Person, UnknownSigner, person_in, signing_keys
 from veil.types import Clock, Obj
 

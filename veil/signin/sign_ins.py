@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 
 from veil.access.users import ApiUser, Credential, Unauthenticated
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX
-from veil.config import OidcSettings
 from veil.errors import Forbidden, NotFound, Unavailable, VeilError
+from veil.settings.groups import OidcSettings
 from veil.signin.tokens import IssuedTokens
 from veil.types import Clock, Random, rfc3339
 

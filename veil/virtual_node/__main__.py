@@ -15,7 +15,7 @@ from veil.client.api import ApiClient
 from veil.client.kinds import CORE_SERVICES
 from veil.client.service_account import pod_config
 from veil.errors import ConfigInvalid, VeilError
-from veil.log_format import Lines
+from veil.output.log_format import Lines
 from veil.types import SystemClock
 from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT

@@ -16,11 +16,11 @@ from tests.unit.founding.lines import CHARTER
 from veil.chain.devchain import DevChain
 from veil.chain.events.history import read_registry
 from veil.cli.main import run
-from veil.config import load_settings, write_settings
 from veil.errors import Forbidden
 from veil.founding.answers import OperatorAnswers, write_answers
 from veil.founding.words import six_words
 from veil.node.overview.cluster import ClusterOverview
+from veil.settings.loading import load_settings, write_settings
 from veil.store.objects import ObjectStore
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect

@@ -43,7 +43,7 @@ from veil.runtime.machine.cni import ADDRESSES
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT
 from veil.services.policies import FREE, Policies
-from veil.setting_values import destinations
+from veil.settings.values import destinations
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET = IPv4Network("10.88.0.0/24")

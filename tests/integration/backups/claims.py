@@ -16,7 +16,7 @@ from veil.backups.engine import BackupEngine
 from veil.backups.failures import BackupFailed
 from veil.backups.repositories import ClaimRepository, claim_password, claim_secret, parse_repository
 from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
-from veil.config import BackupSettings
+from veil.settings.groups import BackupSettings
 
 TOOLS = Path(__file__).parents[3] / ".setup"
 KEY = "the key of the namespace shop"

@@ -16,8 +16,8 @@ from veil.chain.events.history import read_registry
 from veil.chain.events.pace import PollIntervals
 from veil.cli.diagnosis import local_checks
 from veil.cli.diagnosis.node_checks import Level
-from veil.config import write_settings
 from veil.errors import ConfigInvalid
+from veil.settings.loading import write_settings
 
 pytestmark = pytest.mark.chain
 NO_OLD_STATES = replace(next(profile for profile in PROFILES if profile.name == "geth"), range_max=10, states=1)

@@ -16,7 +16,7 @@ from veil.chain.endpoints.rpc import Rpc
 from veil.chain.transactions.keystore import open_signer
 from veil.chain.transactions.signer import LocalSigner, Signer
 from veil.cli.main import run
-from veil.config import load_settings
+from veil.settings.loading import load_settings
 from veil.types import Address
 
 DELAY_S = 3600

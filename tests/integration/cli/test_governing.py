@@ -12,7 +12,7 @@ from veil.chain.endpoints.rpc import Rpc
 from veil.chain.governance.deploy import deploy_registry, sending, timelock_creation
 from veil.chain.governance.timelock import NONE
 from veil.chain.records import role_id
-from veil.config import load_settings, write_settings
+from veil.settings.loading import load_settings, write_settings
 
 pytestmark = pytest.mark.chain
 

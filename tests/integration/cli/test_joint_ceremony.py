@@ -12,7 +12,6 @@ import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
 from tests.integration.cli.registry_place import Place
-from veil import child
 from veil.ceremony.joint import holding
 from veil.ceremony.joint.failures import DealerCheated
 from veil.chain.client import RegistryChain
@@ -20,6 +19,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.cli.registry import dealers, joint_ceremony, sealed_marks
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.node.peers.posts import MeshPosts
+from veil.processes import child
 from veil.store.projection import Projection
 from veil.types import SystemClock
 from veil.wire.nodes import prove_possession

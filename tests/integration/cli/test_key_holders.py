@@ -8,9 +8,9 @@ from tests.integration.cli.registry_place import Place
 from veil.chain.client import RegistryChain
 from veil.chain.records import EpochDigests
 from veil.cli.registry.registration import own_peer
-from veil.config import load_settings
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
+from veil.settings.loading import load_settings
 from veil.types import Address, Digest, Epoch, PeerId
 from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch, prove_possession

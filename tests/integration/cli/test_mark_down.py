@@ -9,8 +9,8 @@ from tests.integration.cli.multisig import Multisig, compiled
 from tests.integration.cli.registry_place import Place
 from veil.chain.client import RegistryChain
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import read_env_file, write_settings
 from veil.identity import Identity, peer_id_text
+from veil.settings.loading import read_env_file, write_settings
 from veil.wire.nodes import prove_possession
 
 pytestmark = pytest.mark.chain

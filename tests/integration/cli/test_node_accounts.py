@@ -13,8 +13,8 @@ from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
 from veil.chain.governance.deploy import sending
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import load_settings
 from veil.identity import Identity
+from veil.settings.loading import load_settings
 from veil.store.journal import Journal
 from veil.types import Address, Digest, Epoch
 from veil.wire.codec import encode

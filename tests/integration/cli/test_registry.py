@@ -15,10 +15,10 @@ from veil.chain.governance.unsigned import checksum
 from veil.chain.records import role_address, role_id
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.main import veil
-from veil.config import write_settings
 from veil.errors import Forbidden
 from veil.identity import Identity, peer_id_text
 from veil.mesh.blobs import BlobStore
+from veil.settings.loading import write_settings
 from veil.store.journal import Binding, Journal
 from veil.types import Digest, Generation, ObjectId, Shard
 from veil.wire.codec import encode

@@ -4,7 +4,7 @@ import pytest
 
 from tests.integration.cli.registry_place import Place
 from veil.chain.client import RegistryChain
-from veil.config import load_settings
+from veil.settings.loading import load_settings
 from veil.types import Address
 from veil.wire.policy import ClusterPolicy, write_policy
 

@@ -10,8 +10,8 @@ from tests.integration.cli.registry_place import DELAY_S, Place
 from veil.chain.governance.deploy import sending
 from veil.chain.governance.votes import calls_of
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import write_settings
 from veil.errors import Refused
+from veil.settings.loading import write_settings
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(300)]
 VOTING_S = 7 * 24 * 3600

@@ -9,7 +9,6 @@ import trio
 
 from tests import waiting
 from tests.integration.mesh.unpaused import UnpausedClock
-from veil.config import MeshLimits
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
 from veil.mesh.meshd.exchange import Exchange, PeerReply
@@ -19,6 +18,7 @@ from veil.mesh.meshd.pool import Pool
 from veil.mesh.meshd.quota import Quota
 from veil.mesh.meshd.transfer import Transfer
 from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, ReplyHead, RequestHead
+from veil.settings.groups import MeshLimits
 from veil.types import PeerId
 
 LISTEN = ["/ip4/127.0.0.1/tcp/0"]

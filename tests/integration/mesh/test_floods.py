@@ -11,7 +11,6 @@ import trio
 from libp2p.stream_muxer.yamux.yamux import TYPE_DATA, YAMUX_HEADER_FORMAT
 
 from tests.integration.mesh import sites
-from veil.config import MeshLimits
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.budget import Buckets
@@ -21,6 +20,7 @@ from veil.mesh.meshd.host import Host, _id_of
 from veil.mesh.meshd.quota import Quota
 from veil.mesh.meshd.wire import Wire
 from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, BlobPut, BlobReply, RequestHead
+from veil.settings.groups import MeshLimits
 
 pytestmark = pytest.mark.mesh
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from veil.cli.main import run
-from veil.config import write_settings
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState
+from veil.settings.loading import write_settings
 
 pytestmark = pytest.mark.runtime
 

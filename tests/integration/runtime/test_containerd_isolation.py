@@ -21,7 +21,6 @@ from veil.agent.machine.capacity import SYSTEM_RESERVE
 from veil.agent.machine.own_use import OwnUse
 from veil.cli.diagnosis import container_checks
 from veil.cli.diagnosis.node_checks import Level
-from veil.config import NodeSettings, write_settings
 from veil.errors import ContainerFailed
 from veil.node.runtimes import daemon_socket, leave_room
 from veil.runtime.containerd import ContainerdRuntime, driver
@@ -37,6 +36,8 @@ from veil.runtime.machine.mounts import bind, mount_tmpfs, mounts, unmount, unmo
 from veil.runtime.machine.netns import make_namespace
 from veil.runtime.machine.userns import FIRST
 from veil.runtime.ports import ContainerSpec, Mount
+from veil.settings.loading import write_settings
+from veil.settings.node import NodeSettings
 
 pytestmark = pytest.mark.runtime
 

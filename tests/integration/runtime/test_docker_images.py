@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from veil.cli.main import run
-from veil.config import write_settings
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
+from veil.settings.loading import write_settings
 
 pytestmark = [pytest.mark.runtime, pytest.mark.skipif(shutil.which("docker") is None, reason="needs the command docker")]
 

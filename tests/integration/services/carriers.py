@@ -25,7 +25,7 @@ from veil.services.pod_addresses import block_at
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
-from veil.setting_values import USUAL_POD_NETWORK
+from veil.settings.values import USUAL_POD_NETWORK
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies

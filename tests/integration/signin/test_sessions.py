@@ -13,8 +13,8 @@ from tests.oidc.provider import ADA, RunningProvider, agree
 from tests.waiting import ENOUGH_S
 from veil.client import sign_in
 from veil.client.kinds import WORKLOADS
-from veil.config import OidcSettings
 from veil.errors import InvalidInput, Refused, Unavailable
+from veil.settings.groups import OidcSettings
 from veil.signin.people import FROM_ADDRESS, SESSION_S, UNRENEWED_S
 from veil.signin.provider import ANSWER_MAX_BYTES, READ_AGAIN_S, OidcProvider
 from veil.signin.sign_ins import OUTAGE_DAYS_MAX

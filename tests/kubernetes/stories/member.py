@@ -15,8 +15,8 @@ from bench.kubernetes.storage import STORAGE_CLASS
 from tests.kubernetes.stories.grounds import ASK_FREELY, Grounds
 from tests.kubernetes.stories.waiting import until
 from tests.organisations.reader import Typed
-from veil.config import read_env_file
 from veil.pods.marks import PodRole
+from veil.settings.loading import read_env_file
 from veil.types import Obj
 
 PAGE = "how-to/join-with-a-kubernetes-cluster.md"

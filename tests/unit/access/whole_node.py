@@ -24,7 +24,6 @@ from veil.access.table import Content, Party
 from veil.agent.machine.use import Used
 from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.node.access.account_sockets import GuestAccounts
@@ -36,6 +35,7 @@ from veil.placement.coordinator.notes import Noted
 from veil.placement.rules.ranking import shard_of
 from veil.placement.service import PlacementService
 from veil.runtime.ports import ExecSession
+from veil.settings.node import NodeSettings
 from veil.store.journal import Binding
 from veil.store.journal.amounts import Amounts
 from veil.store.journal.usage import LENT, UsageMeter, UsageSpan

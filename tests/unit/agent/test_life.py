@@ -13,11 +13,11 @@ import pytest
 
 from tests.doubles.runtime import Behaviour, FakeRuntime
 from veil.agent.node_log_filter import FigureFilter
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import ContainerFailed, DigestMismatch, RuntimeUnavailable
 from veil.runtime.ports import ContainerSpec
 from veil.types import LogOptions
 from veil.wire.placement.rounds import REASON_MAX_CHARS
-from veil.work_queue import WorkQueue
 
 pytestmark = pytest.mark.looptime
 

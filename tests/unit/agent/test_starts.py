@@ -7,8 +7,8 @@ import pytest
 
 from veil.agent.executor import STARTS_AT_ONCE
 from veil.agent.machine.consent import Consent
+from veil.concurrency.slots import namespace_share
 from veil.runtime.ports import Container, ContainerSpec
-from veil.slots import namespace_share
 
 pytestmark = pytest.mark.looptime
 

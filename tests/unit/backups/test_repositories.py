@@ -5,7 +5,7 @@ import pytest
 from veil.backups.failures import BackupFailed
 from veil.backups.invocation import invocation
 from veil.backups.repositories import ClaimRepository, claim_password, claim_secret, parse_repository
-from veil.config import BackupSettings
+from veil.settings.groups import BackupSettings
 
 pytestmark = pytest.mark.unit
 

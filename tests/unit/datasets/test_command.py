@@ -23,7 +23,7 @@ OWNER = "0x" + "Ab" * 20
 
 @pytest.fixture
 def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> DatasetFiles:
-    monkeypatch.setattr("veil.config.load_settings", lambda directory: SimpleNamespace(datasets=None, runtime="docker"))
+    monkeypatch.setattr("veil.settings.loading.load_settings", lambda directory: SimpleNamespace(datasets=None, runtime="docker"))
     made = DatasetFiles(tmp_path, None)
     heart = {"path": str(tmp_path), "contact": "office", "owners": [], "images": [LISTED]}
     made.rules.write_text(json.dumps({"datasets": {"heart": heart}}))

@@ -9,13 +9,13 @@ import pytest
 
 from tests.doubles.clocks import LoopClock
 from veil.agent.volumes.dataset_mounts import check_folder
-from veil.config import NodeSettings
 from veil.datasets.approvals import WAITING_MAX, WaitingProgram
 from veil.datasets.programs import DatasetProgram
 from veil.datasets.rules import Dataset
 from veil.datasets.rules_file import datasets_in
 from veil.datasets.site import DatasetFiles, DatasetSite, bypass
 from veil.errors import ManifestInvalid, NotFound
+from veil.settings.node import NodeSettings
 
 OWNER = "0x" + "0A" * 20
 RULES = f"""\

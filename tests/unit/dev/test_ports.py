@@ -2,8 +2,8 @@
 
 import pytest
 
-from veil import setting_values
 from veil.dev.nodes import HOST_PORTS
+from veil.settings import values as setting_values
 
 pytestmark = pytest.mark.unit
 

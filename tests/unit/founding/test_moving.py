@@ -7,11 +7,11 @@ from msgspec.structs import replace
 
 from tests.unit.founding.lines import CHARTER, LINE
 from veil.cli.main import run
-from veil.config import write_settings
 from veil.durable import replace_file
 from veil.founding.answers import OperatorAnswers, members_answers, write_answers
 from veil.founding.invitation import keep_line, kept_lines
 from veil.members_chain.files import ChainAddress, ChainFiles
+from veil.settings.loading import write_settings
 
 
 @pytest.mark.parametrize(

@@ -19,13 +19,13 @@ from tests.unit.node.world import World
 from veil.agent.plan.keys import DesiredInstance
 from veil.backups.checked_claims import LocalClaim
 from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
-from veil.config import BackupSettings
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
 from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.machine import links
 from veil.runtime.ports import Container, ContainerSpec
+from veil.settings.groups import BackupSettings
 from veil.types import Generation, ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode

@@ -14,11 +14,11 @@ from veil.agent.logs.files import rotated
 from veil.agent.machine.image_pulls import PULLS_AT_ONCE
 from veil.agent.plan.keys import container_id
 from veil.agent.probing.prober import PROBES_AT_ONCE
+from veil.concurrency.work_queue import PARALLEL
 from veil.node.peers.execs import SESSIONS_MAX
 from veil.node.peers.logs import READERS_MAX
 from veil.runtime.ports import ExecResult
 from veil.types import LogOptions, ReplicaKey
-from veil.work_queue import PARALLEL
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long]
 LOG_MAX_BYTES = 1024

@@ -7,8 +7,8 @@ from contextlib import suppress
 
 import pytest
 
+from veil.concurrency.loops import BEAT_S, RETRY_MAX_S
 from veil.errors import MeshUnavailable
-from veil.loops import BEAT_S, RETRY_MAX_S
 from veil.node.loop import REST_FACTOR, REST_MAX_S, LevelLoop
 
 pytestmark = pytest.mark.looptime

@@ -8,11 +8,11 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from veil.agent.plan.runtime_classes import RUNC_ALONE
-from veil.config import NodeSettings
 from veil.node.conditions.limits import NAMED_MAX, LimitReadings
 from veil.node.parts import machine_hosting
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.runtime.containerd import ContainerdRuntime
+from veil.settings.node import NodeSettings
 from veil.types import Figures, ObjectId
 
 OWN, STRANGERS = ObjectId(b"o" * 32), ObjectId(b"s" * 32)

@@ -12,10 +12,11 @@ from msgspec import structs
 from tests.doubles.clocks import LoopClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import OPERATOR, World
-from veil import __version__, metrics
+from veil import __version__
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import parse_bootstrap
+from veil.monitoring import metrics
 from veil.node.chain_follower import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.membership import REPUBLISH_S, Introduction, Membership, MeshAddresses

@@ -7,11 +7,12 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from veil.agent.machine.image_pulls import EveryImage
-from veil.config import KubernetesSettings, NodeSettings
 from veil.errors import ConfigInvalid
 from veil.node.parts.pod_hosting import PodHosting
 from veil.node.runtimes import make_classes, make_image_store
 from veil.pods.network import trial
+from veil.settings.groups import KubernetesSettings
+from veil.settings.node import NodeSettings
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
 

@@ -8,8 +8,8 @@ import psutil
 import pytest
 
 from veil.agent.machine.capacity import SYSTEM_RESERVE
-from veil.config import NodeSettings
 from veil.node.runtimes import MEMORY_LEAST_BYTES, _together, weight_of
+from veil.settings.node import NodeSettings
 
 
 def settings(directory: Path, **changed: Any) -> NodeSettings:

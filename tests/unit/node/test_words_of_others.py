@@ -149,7 +149,7 @@ FREE = {
     "Withheld.reason": PEOPLE,
     "Body.spec": f"{CHECKED}: by its schema, and by the agent",
 }
-"""Texts that may be any. On terminals and in logs they are written out: tests/unit/test_printable.py."""
+"""Texts that may be any. On terminals and in logs they are written out: tests/unit/output/test_printable.py."""
 
 
 def changed(value: Any, *, inside: bool = False) -> Iterator[Any]:

@@ -20,7 +20,6 @@ from veil.agent.volumes.made_claims import MadeClaims
 from veil.chain.organisations.requests import JoinKind
 from veil.cli.founding.machine import NewMachine
 from veil.cli.main import run
-from veil.config import read_env_file, write_settings
 from veil.durable import replace_file
 from veil.errors import Unavailable
 from veil.founding.answers import OperatorAnswers, key_file, write_answers
@@ -30,6 +29,7 @@ from veil.node_backup import restoring, saving
 from veil.node_backup.archive import NodeBackup
 from veil.node_backup.old_machine import still_runs
 from veil.services.encryption import server_context
+from veil.settings.loading import read_env_file, write_settings
 from veil.store.journal import Journal
 from veil.types import Epoch, PeerId, Secret, SystemClock
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import yaml
 
-from veil.config import settings_by_variable
 from veil.members_chain.files import ChainFiles
 from veil.node_backup.contents import FileFate, fate_of, fates_in
 from veil.node_backup.saving import FILE_SETTINGS
+from veil.settings.node import settings_by_variable
 
 ROOT = Path(__file__).parents[3]
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from veil.env_file import with_values
 from veil.mesh.addresses import parse_place
 from veil.node_backup.relocating import at_address, in_directory
+from veil.settings.env_file import with_values
 
 
 @pytest.mark.parametrize(

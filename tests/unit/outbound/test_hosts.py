@@ -7,7 +7,7 @@ import pytest
 from veil.errors import Forbidden
 from veil.outbound.hosts import ANYWHERE, Hosts
 from veil.outbound.servers import Server
-from veil.setting_values import hosts
+from veil.settings.values import hosts
 
 OWN = [
     "127.0.0.1",

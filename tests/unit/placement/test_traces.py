@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.placement.coordinator.opened_round import Opened, accept_of, offers
 from tests.unit.placement.simulator.table import Asked
-from veil import traces
+from veil.monitoring import traces
 from veil.wire.placement.rounds import Release
 
 

@@ -14,12 +14,13 @@ from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.kinds import Resource
-from veil.config import KubernetesSettings, load_settings
 from veil.errors import Forbidden
 from veil.pods.installation import InstallationCheck
 from veil.pods.kinds import ACCESS_REVIEWS, CONFIG_MAPS, DEPLOYMENTS, QUOTAS, RULES_REVIEWS
 from veil.pods.marks import GUARD_NAME, LEASE_NAME, OWNER_NAME
 from veil.pods.rights import RIGHTS, missing_rights
+from veil.settings.groups import KubernetesSettings
+from veil.settings.loading import load_settings
 from veil.types import Obj
 
 TEMPLATES = Path(__file__).parents[3] / "packaging" / "helm" / "veil-member" / "templates"

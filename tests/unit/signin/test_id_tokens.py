@@ -7,8 +7,8 @@ import pytest
 from joserfc import jwt
 from joserfc.jwk import ECKey, OctKey
 
-from veil.config import OidcSettings
 from veil.errors import Forbidden
+from veil.settings.groups import OidcSettings
 from veil.signin.id_tokens import CLOCKS_APART_S, NAME_MAX_CHARS, Person, person_in, signing_keys
 
 NOW_S = 1_700_000_000

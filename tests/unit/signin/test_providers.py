@@ -17,8 +17,8 @@ from tests.waiting import ENOUGH_S
 from veil.access.users import Unauthenticated
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.sign_in import PENDING, SignInProof, SignInResult
-from veil.config import OidcSettings
 from veil.errors import Forbidden, Unavailable
+from veil.settings.groups import OidcSettings
 from veil.signin.people import CONFIRM_S
 from veil.signin.provider import ANSWER_S
 from veil.signin.sign_ins import UPKEEP_S, SignIns

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.config import load_settings
 from veil.errors import ConfigInvalid
+from veil.settings.loading import load_settings
 from veil.signin.sign_ins import SignIns
 from veil.types import SystemRandom
 

@@ -28,7 +28,6 @@ from veil.chain.governance.upgrades import Status
 from veil.chain.ports import NODE_STATUSES
 from veil.chain.records import StakeTerms
 from veil.chain.transactions.signer import LocalSigner
-from veil.config import write_settings
 from veil.datasets.approvals import WaitingProgram
 from veil.datasets.programs import DatasetProgram
 from veil.datasets.site import DatasetFiles
@@ -36,6 +35,7 @@ from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.processes import record_of
 from veil.identity import Identity, peer_id_text
 from veil.mesh.blobs import BlobStore
+from veil.settings.loading import write_settings
 from veil.types import Address, Digest, Epoch, Generation, PeerId
 from veil.wire.codec import digest, encode
 from veil.wire.nodes import KeyEpoch, NodeInfo

@@ -15,13 +15,13 @@ from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from veil.chain.governance.timelock import ContractCall
 from veil.chain.organisations.council import CallVotes
-from veil.config import write_settings
 from veil.founding.answers import OperatorAnswers, write_answers
 from veil.founding.approval import invitation_fields
 from veil.identity import peer_id_text
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.status import ChainStatus, ValidatorStatus
 from veil.objects.agreed import key_epoch
+from veil.settings.loading import write_settings
 from veil.store.rows import NodeRow, OrganisationRow
 
 SEAT = NodeRow(peer=b"s" * 32, operator=SOMEBODY, status="Active", proven=True, registered_rv=1)

@@ -28,7 +28,6 @@ from veil.cli.output import without_notes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource
 from veil.client.kubeconfig import write
-from veil.config import OidcSettings
 from veil.identity import Identity
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import task_pools
@@ -42,6 +41,7 @@ from veil.objects.agreed import key_epoch
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.placement.audit import CheckState, Evidence, Report, Result
 from veil.rollout.status import workload_status
+from veil.settings.groups import OidcSettings
 from veil.signin.sign_ins import SignIns
 from veil.store.journal import Journal
 from veil.store.journal.usage import BORROWED, LENT

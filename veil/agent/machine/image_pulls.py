@@ -14,12 +14,12 @@ from typing import NamedTuple, Protocol
 
 from veil.agent.backoff import Trouble, again
 from veil.agent.status import IMAGE_PULL, IMAGE_REFUSED_BY_NODE, PULLING
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
 from veil.runtime.images.reference import full_name, parse_reference
 from veil.runtime.ports import Runtime
-from veil.slots import NamespaceSlots
 from veil.types import NO_NAMESPACE, Clock, Generation, NamespaceId, ObjectId, ReplicaKey
 
 log = logging.getLogger(__name__)

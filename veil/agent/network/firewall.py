@@ -20,7 +20,7 @@ from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
 from veil.services.policies import Policies
 from veil.services.state import SiteLimit, Uplink
-from veil.setting_values import Destination
+from veil.settings.values import Destination
 
 REFUSED = "refused"
 """This set of the table holds refused connections: source, destination, protocol and port."""

@@ -18,7 +18,7 @@ from veil.runtime.machine.nft import FirewallTable, Removals
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 from veil.services.pod_addresses import block_around
 from veil.services.policies import Policies
-from veil.setting_values import Destination
+from veil.settings.values import Destination
 
 log = logging.getLogger(__name__)
 

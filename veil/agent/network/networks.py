@@ -33,6 +33,7 @@ from veil.agent.plan.network_spec import ALIASES, HOSTNAME, HOSTS, NAMESPACE, RE
 from veil.agent.plan.resolvers import names_conf, resolv_conf
 from veil.agent.volumes.guest_disk import link
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line, kubelets_hosts
+from veil.concurrency.slots import NamespaceSlots
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import Conflict, ContainerFailed, VeilError
 from veil.kube_rules.pod_names import SERVICES_DOMAIN, PodNames
@@ -45,8 +46,7 @@ from veil.runtime.ports import PortMapping
 from veil.services import catching
 from veil.services.policies import FREE, Policies
 from veil.services.state import SiteLimit, Uplink
-from veil.setting_values import Destination
-from veil.slots import NamespaceSlots
+from veil.settings.values import Destination
 from veil.wire.names import is_host_name
 
 log = logging.getLogger(__name__)

@@ -15,10 +15,10 @@ from veil.agent.plan.probes import Check, ContainerHealth, Probe, ProbeTally
 from veil.agent.plan.spec import Planned
 from veil.agent.probing.after_start import AfterStart
 from veil.agent.probing.probe_calls import ProbeCaller
+from veil.concurrency.loops import kept_up
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import VeilError
-from veil.loops import kept_up
 from veil.runtime.ports import Container, ContainerState
-from veil.slots import NamespaceSlots
 from veil.types import Clock, ReplicaKey
 
 log = logging.getLogger(__name__)

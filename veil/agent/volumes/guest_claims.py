@@ -17,11 +17,11 @@ from pathlib import Path
 from threading import Lock
 from typing import NamedTuple
 
-from veil import subprocesses
 from veil.agent.volumes.guest_disk import ARRIVING, CLAIMS, MARGIN_BYTES, GuestDisk, is_lent
 from veil.agent.volumes.made_claims import MadeClaims
 from veil.durable import make_folder, sync_folder
 from veil.errors import NotFound
+from veil.processes import subprocesses
 from veil.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
 from veil.runtime.machine.fixed_disk import SPARED_BYTES
 from veil.runtime.machine.mounts import is_mounted_anywhere

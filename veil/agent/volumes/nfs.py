@@ -10,8 +10,8 @@ import subprocess
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
-from veil import subprocesses
 from veil.errors import NotFound
+from veil.processes import subprocesses
 from veil.runtime.machine.mounts import mounts
 
 ANSWER_S = 5.0

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil import subprocesses
 from veil.errors import ConfigInvalid
+from veil.processes import subprocesses
 from veil.types import Clock
 
 

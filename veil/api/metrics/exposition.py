@@ -1,6 +1,6 @@
 """Monitoring reads a node in Prometheus' form: what its objects say as figures, and what the node counts.
 
-As in every status, there is nothing of anybody's capacity or demand in it. None of it is told by member (:mod:`veil.metrics`).
+Like every status, it reveals no capacity or demand, and no figure is given by member (:mod:`veil.monitoring.metrics`).
 What containers use is told of the operator's own Instances alone, wherever they run.
 """
 
@@ -16,12 +16,12 @@ from prometheus_client import CollectorRegistry, ProcessCollector, generate_late
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from veil import metrics
 from veil.api.kubernetes.use import UseSource
 from veil.api.metrics.backups import backup_metrics
 from veil.api.metrics.processes import processes
 from veil.errors import VeilError
 from veil.manifest.values.standstill import standstill_field
+from veil.monitoring import metrics
 from veil.objects.nodes import SEEN_BY_ALL
 from veil.store.objects import ObjectStore
 from veil.store.rows import MEMBER_STATUSES

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from veil import metrics
-from veil.loops import on_beat
+from veil.concurrency.loops import on_beat
+from veil.monitoring import metrics
 
 PERIOD_S = 1.0
 

@@ -7,7 +7,7 @@ the names of the circuits with the sizes of their keys.
 from collections.abc import Iterable, Iterator, Mapping
 
 from veil.identity import peer_id_text
-from veil.printable import printable
+from veil.output.printable import printable
 from veil.types import PeerId
 from veil.wire.peers.joint_ceremony import CeremonyTerms
 

@@ -11,7 +11,6 @@ from typing import BinaryIO
 
 import msgspec
 
-from veil import child
 from veil.ceremony.committee import Committee, read_report
 from veil.ceremony.dealing import Dealt, hold
 from veil.ceremony.epoch_files import hand_over
@@ -33,6 +32,7 @@ from veil.errors import ChainUnavailable, VeilError
 from veil.fhe.evaluation import installed
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
+from veil.processes import child
 from veil.types import ClusterId, Epoch, PeerId
 from veil.wire.dealers import TWIN_RUNS
 

@@ -7,11 +7,11 @@ from contextlib import suppress
 
 import msgspec
 
-from veil import subprocesses
 from veil.ceremony.joint.ports import Blocks
 from veil.ceremony.unattended.lines import BlockAnswer, BlockQuestion, DealerOrder, DealerOutcome, DealerProgress, line_of
 from veil.errors import VeilError
 from veil.fhe.evaluation.evalchild import child_environment
+from veil.processes import subprocesses
 
 COMMAND = (sys.executable, "-m", "veil.ceremony.unattended.dealer_child")
 

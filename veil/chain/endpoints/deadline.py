@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
-from veil.deadlines import Deadline
+from veil.concurrency.deadlines import Deadline
 
 
 @asynccontextmanager

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcRefused
+from veil.concurrency.loops import kept_up
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
-from veil.loops import kept_up
 from veil.types import Address, Clock, SystemClock
 
 logger = logging.getLogger(__name__)

@@ -12,7 +12,7 @@ import aiohttp
 import msgspec
 
 from veil.chain.events.pace import PollPace
-from veil.loops import Backoff
+from veil.concurrency.loops import Backoff
 
 logger = logging.getLogger(__name__)
 

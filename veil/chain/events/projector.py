@@ -149,7 +149,7 @@ def apply(change: Change, writer: Writer, cluster: ClusterId) -> None:
             )
             writer.end_block(row)
         case Rollback(to_block=to_block):
-            from veil import metrics  # whoever reads a registry once is not measured, and starts faster without it
+            from veil.monitoring import metrics  # whoever reads a registry once is not measured, and starts faster without it
 
             metrics.REORGS.inc()
             writer.rollback(to_block)

@@ -17,8 +17,8 @@ from veil.chain.records import role_id
 from veil.chain.transactions.receipts import SentReceipt
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
-from veil.config import fee_max_of_environment
 from veil.errors import ChainUnavailable, ConfigInvalid
+from veil.settings.loading import fee_max_of_environment
 from veil.types import Address
 from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from veil.errors import Refused
-from veil.setting_values import WEI_PER
+from veil.settings.values import WEI_PER
 
 GWEI = WEI_PER["gwei"]
 

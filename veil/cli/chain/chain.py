@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil import child
 from veil.cli.chain.account import account_options, open_account
 from veil.cli.chain.recover import recover
 from veil.cli.groups import CommandGroup
 from veil.cli.output import columns, dump
 from veil.cli.registry.administration import directory_option
-from veil.log_format import Lines
+from veil.output.log_format import Lines
+from veil.processes import child
 
 if TYPE_CHECKING:
     from veil.members_chain.status import ChainStatus

@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Callable
 from veil.agent.plan.addresses import LOOPBACK
 from veil.cli.diagnosis.node_checks import ADVICE, CheckResult, Level
 from veil.client.kubeconfig import KubeConfig
-from veil.config import KubernetesSettings
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, VeilError
 from veil.pods.installation import guard_problem
 from veil.pods.kinds import CONFIG_MAPS, PODS, QUOTAS
@@ -23,6 +22,7 @@ from veil.pods.room.keeper import NO_QUOTA
 from veil.pods.room.placeholder import placeholder_pod
 from veil.pods.room.plan import size_of
 from veil.pods.room.quotas import GivenQuota, given_quota
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Figures, Obj
 from veil.wire.needs import ContainerResources
 

@@ -20,7 +20,6 @@ from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.chain.events.first_block import check_first_block
 from veil.cli.diagnosis import cluster_checks, route_checks, view_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import ENV_FILE, NodeSettings, env_lines, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
 from veil.gitops.render.install import PINNED
@@ -32,6 +31,8 @@ from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, 
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.runtime.sockets import away
+from veil.settings.loading import ENV_FILE, env_lines, load_settings
+from veil.settings.node import NodeSettings
 from veil.types import Address
 
 CONNECT_TIMEOUT_S = 2.0

@@ -10,8 +10,8 @@ from pathlib import Path
 from veil.agent.network.networks import bridge_name, interfaces
 from veil.agent.network.own_block import routes_into
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import NodeSettings
 from veil.outbound.routes import ROUTES, routes
+from veil.settings.node import NodeSettings
 
 SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.0/24", "192.168.162.0/24")))
 """New nodes take one of these: the defaults of Docker, podman, Kubernetes, libvirt and home routers are elsewhere."""

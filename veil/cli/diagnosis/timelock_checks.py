@@ -11,8 +11,8 @@ from veil.chain.governance.timelock_queue import shown
 from veil.chain.governance.unsigned import UnsignedRegistry
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.superseded import superseded
-from veil.config import load_settings
 from veil.errors import VeilError
+from veil.settings.loading import load_settings
 from veil.types import Address
 from veil.wire.compatibility import STANDBY_CHANNEL
 from veil.wire.policy import least_version_in, names_channel

@@ -5,9 +5,9 @@ from itertools import dropwhile
 from pathlib import Path
 
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import NodeSettings
 from veil.runtime.classes import RUNC, RUNC_SHIM
 from veil.runtime.containerd.isolation.answers import why_unanswered
+from veil.settings.node import NodeSettings
 
 CHECK = "guests' view"
 

@@ -30,7 +30,6 @@ from veil.cli.registry.values import ether
 from veil.client import kubeconfig
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, NODES
-from veil.config import ENV_FILE, NodeSettings, load_settings, read_env_file, settings_by_variable
 from veil.dev.steps import Steps
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
@@ -50,6 +49,8 @@ from veil.members_chain.status import chain_status
 from veil.mesh.loopback import is_dev_machine, listen_host
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node_backup.restoring import is_half_restored
+from veil.settings.loading import ENV_FILE, load_settings, read_env_file
+from veil.settings.node import NodeSettings, settings_by_variable
 from veil.types import Address
 from veil.wire.objects import namespace_id
 

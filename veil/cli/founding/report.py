@@ -11,7 +11,6 @@ from veil.cli.output import columns, dump
 from veil.cli.registry.administration import print_fields, registry_read
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import KEYEPOCHS, NODES
-from veil.config import ENV_FILE
 from veil.errors import ConfigInvalid, Unavailable
 from veil.founding.answers import members_answers, read_answers
 from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
@@ -20,6 +19,7 @@ from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.manifest.values.standstill import standstill_condition
 from veil.members_chain.files import ChainFiles
 from veil.node.epochs.consent_files import ConsentFiles
+from veil.settings.loading import ENV_FILE
 from veil.types import Obj
 
 NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")

@@ -9,11 +9,9 @@ import click
 import msgspec
 from msgspec import structs
 
-from veil import env_file
 from veil.cli.founding.machine import NewMachine
 from veil.cli.nodes.init import address_settings
 from veil.cli.output import print_warning
-from veil.config import ENV_FILE, load_settings, settings_by_variable
 from veil.errors import ConfigInvalid, Conflict
 from veil.founding.answers import FILE, OperatorAnswers, members_answers
 from veil.identity import Identity, parse_peer_id
@@ -27,6 +25,9 @@ from veil.node_backup.old_machine import still_runs
 from veil.node_backup.relocating import at_address, in_directory
 from veil.node_backup.restoring import RestoredDirectory
 from veil.node_backup.saving import named_files
+from veil.settings import env_file
+from veil.settings.loading import ENV_FILE, load_settings
+from veil.settings.node import settings_by_variable
 from veil.types import Secret, rfc3339
 from veil.wire.codec import decode, encode
 

@@ -8,7 +8,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.output import columns, dump, print_warning
-from veil.screen import unguarded
+from veil.output.screen import unguarded
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -12,7 +12,7 @@ from veil.cli.connection import NodeConnection
 from veil.cli.examples import examples
 from veil.cli.output import columns, dump, print_warning
 from veil.errors import NotFound
-from veil.printable import printable
+from veil.output.printable import printable
 
 _TITLES = {
     "cpuHours": "CPU-HOURS",

@@ -7,9 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from veil import subprocesses
 from veil.errors import ConfigInvalid, Unavailable
 from veil.fhe.evaluation import installed
+from veil.processes import subprocesses
 
 WHEEL_PYTHON = "3.11"
 """Every Python takes the library of this one's wheel."""

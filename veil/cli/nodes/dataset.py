@@ -47,9 +47,9 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     folder, the node's directory or the file of datasets. It compares these paths as written, so write them without symbolic
     links.
     """
-    from veil.config import load_settings
     from veil.datasets.listing import listing_lines
     from veil.node.overview.datasets import site_listing
+    from veil.settings.loading import load_settings
 
     with _files(directory) as files:
         found = site_listing(files, load_settings(directory), name)
@@ -150,8 +150,8 @@ def record(name: str | None, output: str, directory: Path) -> None:
 
 @contextmanager
 def _files(directory: Path) -> Iterator["DatasetFiles"]:
-    from veil.config import load_settings
     from veil.datasets.site import DatasetFiles
+    from veil.settings.loading import load_settings
 
     try:
         yield DatasetFiles(directory, load_settings(directory).datasets)

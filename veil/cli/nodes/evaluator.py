@@ -5,9 +5,9 @@ import sys
 
 import click
 
-from veil import subprocesses
 from veil.cli.groups import CommandGroup
 from veil.errors import ConfigInvalid, Unavailable
+from veil.processes import subprocesses
 
 NO_COMPILER = "install gcc (apt install gcc libc6-dev), and run `veil evaluator install`"
 

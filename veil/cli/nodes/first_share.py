@@ -12,8 +12,8 @@ from veil.cli.output import print_error, print_warning
 from veil.errors import Conflict, InvalidInput
 
 if TYPE_CHECKING:
-    from veil.config import NodeSettings
     from veil.lending.terms import Terms
+    from veil.settings.node import NodeSettings
 
 QUESTION = "What you lend to other organisations (a percentage, amounts, or nothing)"
 
@@ -76,7 +76,7 @@ def warn_of_kept_terms(given: str | None, directory: Path) -> None:
 
 def _machine_settings(directory: Path, values: Mapping[str, str]) -> "NodeSettings":
     """Reads only the settings that size the node: the others may still be missing."""
-    from veil.config import load_settings
+    from veil.settings.loading import load_settings
 
     sizing = {
         name: value for name, value in {**values, **os.environ}.items() if name.startswith(("VEIL_CAPACITY_", "VEIL_RUNTIME"))

@@ -36,9 +36,9 @@ def load(what: str, name: str, directory: Path) -> None:
 
 
 async def _load(what: str, name: str, directory: Path) -> None:
-    from veil.config import load_settings
     from veil.errors import ConfigInvalid
     from veil.node.runtimes import make_image_store
+    from veil.settings.loading import load_settings
 
     settings = load_settings(directory)
     if settings.runtime == "process":

@@ -66,9 +66,9 @@ def init(
     used up its /24 of that network, or has a route into it. Pods reach a real machine within VEIL_POD_NETWORK only if an entry
     of VEIL_NETWORK_ALLOW lies within it too.
     """
-    from veil.config import ENV_FILE
     from veil.lending.stored import FILE as TERMS_FILE
     from veil.lending.stored import read_terms
+    from veil.settings.loading import ENV_FILE
 
     values = {
         **first_settings(address),
@@ -107,7 +107,7 @@ def first_settings(address: str | None) -> dict[str, str]:
     """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
     from veil.cli.diagnosis.route_checks import free_subnet
     from veil.mesh.loopback import listen_host
-    from veil.setting_values import USUAL_POD_NETWORK
+    from veil.settings.values import USUAL_POD_NETWORK
 
     return {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
@@ -120,7 +120,8 @@ def first_settings(address: str | None) -> dict[str, str]:
 
 def _propose_reserve(directory: Path) -> None:
     """Proposes it now, because a tenant can see a reserve that begins after the node's first start."""
-    from veil.config import ENV_FILE, RESERVE_PROPOSED_PERCENT, env_lines
+    from veil.settings.loading import ENV_FILE, env_lines
+    from veil.settings.node import RESERVE_PROPOSED_PERCENT
 
     given = env_lines(directory / ENV_FILE).values | os.environ
     if given.get("VEIL_RUNTIME") != "kubernetes" and not given.get("VEIL_SECRET_RESERVE_PERCENT"):
@@ -134,7 +135,7 @@ def _propose_reserve(directory: Path) -> None:
 def about_strangers(directory: Path) -> list[str]:
     """Returns the operator's choice, if this kernel will keep other organisations' workloads from the node."""
     from veil.cli.diagnosis.kernels import kernel_advice
-    from veil.config import load_settings
+    from veil.settings.loading import load_settings
 
     if not (advice := kernel_advice()) or _wrong(directory):
         return []
@@ -153,8 +154,9 @@ def _is_in_a_pod() -> bool:
 
 
 def _settings_in(registry: Path | None) -> dict[str, str]:
-    from veil.config import env_lines, settings_by_variable
     from veil.errors import ConfigInvalid
+    from veil.settings.loading import env_lines
+    from veil.settings.node import settings_by_variable
 
     if registry is None:
         return {}
@@ -185,8 +187,8 @@ def _check_name(name: str | None) -> None:
 
 def _refuse_ignored(directory: Path, values: dict[str, str], registry: Path | None) -> None:
     """Raises ConfigInvalid for an option that differs from the settings file, which is never changed."""
-    from veil.config import ENV_FILE, read_env_file
     from veil.errors import ConfigInvalid
+    from veil.settings.loading import ENV_FILE, read_env_file
 
     if not os.path.exists(settings := directory / ENV_FILE):
         return
@@ -234,9 +236,9 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
     An account that cannot be opened leaves nothing behind.
     """
     from veil.chain.transactions.signer import LocalSigner
-    from veil.config import ENV_FILE, read_env_file
     from veil.errors import ConfigInvalid
     from veil.identity import Identity, peer_id_text
+    from veil.settings.loading import ENV_FILE, read_env_file
 
     peer_key, operator_key, settings = (directory / name for name in ("peer.key", "operator.key", ENV_FILE))
     try:
@@ -274,7 +276,7 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
 
 def settings_text(values: dict[str, str]) -> str:
     """Returns every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
-    from veil.config import settings_by_variable
+    from veil.settings.node import settings_by_variable
 
     lines = [HEAD]
     for variable, (_, item) in settings_by_variable().items():
@@ -290,8 +292,8 @@ def settings_text(values: dict[str, str]) -> str:
 
 def _wrong(directory: Path) -> list[str]:
     """Returns what keeps the node from starting with these settings."""
-    from veil.config import load_settings
     from veil.errors import ConfigInvalid
+    from veil.settings.loading import load_settings
 
     try:
         load_settings(directory)

@@ -70,10 +70,10 @@ node.add_old_name("payee", set_payee)
 )
 def run(directory: Path, log_level: str) -> None:
     """Run the node in --dir until SIGTERM or SIGINT. Its containers keep running when it stops."""
-    from veil import memory
-    from veil.config import ENV_FILE, env_lines, load_settings, unknown_variables
     from veil.node import log_lines
     from veil.node.lock import only_node
+    from veil.processes import memory
+    from veil.settings.loading import ENV_FILE, env_lines, load_settings, unknown_variables
 
     memory.keep_little()
     memory.collect_rarely()
@@ -91,9 +91,9 @@ def run(directory: Path, log_level: str) -> None:
 
 async def _run(settings: object) -> None:
     from veil.cli.ui import words
-    from veil.config import NodeSettings
-    from veil.memory import collect_rarely
     from veil.node.node import run_node
+    from veil.processes.memory import collect_rarely
+    from veil.settings.node import NodeSettings
 
     collect_rarely()
     assert isinstance(settings, NodeSettings)
@@ -116,10 +116,10 @@ def stop_containers(directory: Path, grace_max: str) -> None:
     pod with restartPolicy: Never and no retry left has failed. Replicas without data have moved if the node was silent for 30
     seconds.
     """
-    from veil.config import load_settings
     from veil.node import log_lines
     from veil.node.instances import shutdown
     from veil.node.lock import only_node
+    from veil.settings.loading import load_settings
 
     settings, grace_max_s = load_settings(directory), parse_duration(grace_max)
     log_lines.begin("INFO", settings.log_format)
@@ -142,9 +142,9 @@ def register(output: str, keystore: "Path | str | None", directory: Path) -> Non
 
 async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     from veil.cli.output import print_warning
-    from veil.config import load_settings
     from veil.errors import Conflict
     from veil.identity import Identity, peer_id_text
+    from veil.settings.loading import load_settings
     from veil.wire.nodes import prove_possession
 
     identity = Identity.load(directory / "peer.key")

@@ -11,7 +11,7 @@ from veil.cli.examples import examples
 from veil.cli.groups import CommandGroup
 from veil.cli.objects.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
 from veil.cli.output import columns, dump, print_warning
-from veil.printable import printable
+from veil.output.printable import printable
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj

@@ -10,7 +10,7 @@ import click
 from veil.cli.connection import parse_duration
 from veil.cli.output import progress
 from veil.errors import ConfigInvalid, DeadlineExceeded
-from veil.printable import printable
+from veil.output.printable import printable
 
 POLL_S = 0.3
 

@@ -9,7 +9,7 @@ from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, is_bare_name, names_of, namespace_option
 from veil.cli.examples import examples
 from veil.cli.output import columns, dump, style
-from veil.printable import printable
+from veil.output.printable import printable
 from veil.types import ObjectMeta, metadata_of
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from veil.cli.connection import NodeConnection, namespace_option, parse_duration
 from veil.cli.examples import examples
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.output import dump, progress
-from veil.printable import printable
+from veil.output.printable import printable
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

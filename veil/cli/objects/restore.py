@@ -12,7 +12,7 @@ from veil.cli.examples import examples
 from veil.cli.objects.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
 from veil.cli.output import dump, print_warning
 from veil.errors import ConfigInvalid, Conflict, Refused, RestoreNeedsConfirmation
-from veil.printable import printable
+from veil.output.printable import printable
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from veil.chain.governance.timelock import Operation
     from veil.chain.organisations.council import CallVotes
     from veil.chain.transactions.signer import Signer
-    from veil.config import NodeSettings
+    from veil.settings.node import NodeSettings
     from veil.store.projection import Projection
     from veil.store.rows import OrganisationRow
     from veil.types import Address
@@ -178,7 +178,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
     With ``--print-call`` the first write is printed instead of sent, and ends the command. Reading needs no key.
     """
-    from veil.config import load_settings
+    from veil.settings.loading import load_settings
 
     settings = load_settings(directory)
     if prints_call() or not (keystore or _has_key(settings)):

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from veil import child
 from veil.ceremony.committee import read_committee
 from veil.ceremony.dealing import Dealt, next_number
 from veil.ceremony.joint.holding import JointRequest, give_up, hold_jointly, runs_of, unfinished_epoch
@@ -26,10 +25,11 @@ from veil.cli.registry.administration import registry_read
 from veil.cli.registry.dealer_names import chosen_dealers
 from veil.cli.registry.dealers import check_all_read_joint, too_old_for_twins
 from veil.cli.registry.sealed_marks import check_committee_has_circuits
-from veil.config import load_settings
 from veil.dev.steps import Steps
 from veil.identity import Identity, peer_id_text
 from veil.members_chain.status import ask_for_block
+from veil.processes import child
+from veil.settings.loading import load_settings
 from veil.store.projection import Projection
 from veil.store.rows import NodeRow
 from veil.types import Epoch, PeerId

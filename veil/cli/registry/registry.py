@@ -139,7 +139,7 @@ def deploy(
 def _endpoints(rpc: str) -> list[str]:
     """Reads ``--rpc`` as a node reads VEIL_CHAIN_RPC. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
-    from veil.setting_values import urls
+    from veil.settings.values import urls
 
     with suppress(ValueError):
         if found := urls(rpc):
@@ -209,7 +209,7 @@ def status(output: str, directory: Path) -> None:
     names the earlier release whose code a registry still runs.
     """
     from veil.chain.governance import upgrades
-    from veil.config import load_settings
+    from veil.settings.loading import load_settings
 
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with administration.registry(directory, None) as chain:

@@ -155,7 +155,7 @@ def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | N
 
 
 def first_block(directory: Path) -> int:
-    from veil.config import load_settings
+    from veil.settings.loading import load_settings
 
     return load_settings(directory).contract_block
 

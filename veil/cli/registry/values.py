@@ -73,7 +73,7 @@ class _Ether(click.ParamType[int]):
         self._least_wei = least_wei
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        from veil.setting_values import wei
+        from veil.settings.values import wei
 
         try:
             return wei(value, least=self._least_wei)

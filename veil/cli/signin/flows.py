@@ -17,7 +17,7 @@ from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import Call
 from veil.client.sign_in import BrowserWish, SignInOffer, SignInProof, SignInResult
 from veil.errors import DeadlineExceeded, Unavailable, VeilError, WireInvalid
-from veil.printable import printable
+from veil.output.printable import printable
 
 SLOWER_S = 5
 """Source: RFC 8628, section 3.5."""

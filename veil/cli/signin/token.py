@@ -12,7 +12,7 @@ from veil.cli.output import columns, dump
 from veil.client.requests import Call
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, TOKENS, TokenWish
 from veil.errors import ConfigInvalid
-from veil.printable import printable
+from veil.output.printable import printable
 from veil.types import Obj, Secret
 
 

@@ -20,7 +20,7 @@ import os
 import platform
 import struct
 
-from veil import child
+from veil.processes import child
 
 NOBODY = 65534
 

@@ -13,14 +13,14 @@ from typing import Literal
 
 import msgspec
 
-from veil import subprocesses
-from veil.child import EXIT_MEMORY, environment
 from veil.errors import CiphertextInvalid, DeadlineExceeded, FheUnavailable
 from veil.fhe import frames
 from veil.fhe.evaluation.evald import EvaldAnswer, EvaldRequest, EvaldSettings
 from veil.fhe.material import EpochMaterial
 from veil.fhe.ports import EngineChoice, Evaluation
-from veil.log_format import level_of
+from veil.output.log_format import level_of
+from veil.processes import subprocesses
+from veil.processes.child import EXIT_MEMORY, environment
 from veil.types import Digest
 
 log = logging.getLogger(__name__)

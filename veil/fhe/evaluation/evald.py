@@ -24,12 +24,12 @@ from typing import TYPE_CHECKING, BinaryIO, Literal
 
 import msgspec
 
-from veil import child, memory
 from veil.errors import CiphertextInvalid, FheUnavailable
 from veil.fhe import frames
 from veil.fhe.evaluation.confinement import confine
 from veil.fhe.material import EpochMaterial
 from veil.fhe.ports import EngineChoice
+from veil.processes import child, memory
 
 if TYPE_CHECKING:
     from veil.fhe.evaluation.epoch_circuits import EpochCircuits

@@ -12,12 +12,12 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from veil import subprocesses
-from veil.child import environment
 from veil.durable import replacing
 from veil.errors import Unavailable
 from veil.fhe.kernel import instruction_sets
 from veil.fhe.kernel.instruction_sets import InstructionSet
+from veil.processes import subprocesses
+from veil.processes.child import environment
 
 SOURCES = Path(__file__).parent
 

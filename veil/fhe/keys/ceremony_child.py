@@ -10,7 +10,6 @@ import sys
 
 import msgspec
 
-from veil import child
 from veil.fhe import frames
 from veil.fhe.circuits import keyset
 from veil.fhe.decryption import flooding, keyshare
@@ -20,6 +19,7 @@ from veil.fhe.keys import concrete_keys
 from veil.fhe.keys.ceremony_plan import CeremonyPlan
 from veil.fhe.keys.known_answer import known_input
 from veil.fhe.material import EpochMaterial
+from veil.processes import child
 from veil.types import Epoch
 
 

@@ -12,7 +12,6 @@ from collections.abc import Sequence
 
 from nacl.public import PublicKey, SealedBox
 
-from veil import child
 from veil.errors import FheUnavailable, VeilError
 from veil.fhe import frames
 from veil.fhe.decryption.combiner import ThresholdCombiner
@@ -21,6 +20,7 @@ from veil.fhe.encoding import parse_encoding
 from veil.fhe.keys import known_answer
 from veil.fhe.material import EpochMaterial
 from veil.fhe.one_answer import answer_of
+from veil.processes import child
 from veil.types import Secret
 
 KEYS_DEADLINE_S = 300.0

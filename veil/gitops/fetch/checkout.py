@@ -10,8 +10,6 @@ from pathlib import Path
 
 import msgspec
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
 from veil.errors import FetchTimeout, GitUnavailable, VeilError
 from veil.gitops.fetch import fetchd
 from veil.gitops.fetch.address import Remote
@@ -21,6 +19,8 @@ from veil.gitops.fetch.refs import ResolvedRef
 from veil.gitops.fetch.rendering import BuildScope
 from veil.gitops.fetch.scratch import scratch
 from veil.gitops.fetch.signatures import Policy
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 
 log = logging.getLogger(__name__)
 

@@ -17,7 +17,7 @@ import msgspec
 from dulwich.objects import Commit, ObjectID
 from dulwich.repo import Repo
 
-from veil import child, errors
+from veil import errors
 from veil.errors import (
     FieldError,
     LimitExceeded,
@@ -38,6 +38,7 @@ from veil.gitops.fetch.rendering import BuildScope, RenderedFolder, render
 from veil.gitops.flux.inputs import StoredWanted
 from veil.gitops.render.programs import RenderPrograms
 from veil.gitops.unforeseen import foreseen
+from veil.processes import child
 from veil.types import Secret
 
 ANSWER_MAX_BYTES = 64 << 20

@@ -16,7 +16,6 @@ from dulwich.errors import GitProtocolError, HangupException, NotGitRepository
 from dulwich.object_store import peel_sha
 from dulwich.repo import Repo
 
-from veil import subprocesses
 from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RefNotFound, RepositoryNotFound, RequestFailed
 from veil.gitops.fetch import advertisement, https, ssh
 from veil.gitops.fetch.address import Credentials, Remote
@@ -24,6 +23,7 @@ from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import BRANCHES, PEELED, TAGS, Ref, Refs, ResolvedRef
 from veil.outbound.hosts import ANYWHERE, Hosts
 from veil.outbound.sessions import Requests
+from veil.processes import subprocesses
 
 __all__ = ["Credentials", "Ref", "Remote", "ResolvedRef", "connections", "resolve"]
 

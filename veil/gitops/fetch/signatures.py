@@ -16,9 +16,9 @@ import msgspec
 from dulwich.objects import SIGNATURE_SSH, Commit, Tag
 from dulwich.repo import Repo
 
-from veil import subprocesses
 from veil.errors import ConfigInvalid, SignatureRefused
 from veil.gitops.fetch.refs import TAGS, ResolvedRef
+from veil.processes import subprocesses
 
 _KEY_KINDS = ("ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-")
 _ARMORED = "BEGIN PGP PUBLIC KEY BLOCK"

@@ -25,14 +25,14 @@ from dulwich.errors import GitProtocolError
 from dulwich.objects import ObjectID
 from dulwich.repo import Repo
 
-from veil import subprocesses
 from veil.errors import CommitGone, GitUnavailable, LimitExceeded, VeilError
 from veil.gitops.fetch import https, ssh
 from veil.gitops.fetch.address import Remote, addresses_of
 from veil.gitops.fetch.redaction import redacted
 from veil.outbound.hosts import Hosts
+from veil.outbound.proxies import proxy_for
 from veil.outbound.servers import Server
-from veil.proxies import proxy_for
+from veil.processes import subprocesses
 
 SILENCE_S = 30.0
 """A server that sends nothing for so long has broken off."""

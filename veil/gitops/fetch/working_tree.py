@@ -15,7 +15,7 @@ from veil.gitops.render.programs import RenderPrograms
 from veil.manifest.parse import MANIFEST_MAX_BYTES
 from veil.manifest.validation.validate import GivenObject
 from veil.outbound.hosts import Hosts
-from veil.setting_values import hosts
+from veil.settings.values import hosts
 
 
 def build_folder(

@@ -7,10 +7,10 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
 from veil.durable import replacing
 from veil.errors import ConfigInvalid, Unavailable
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 
 
 class PinnedProgram(NamedTuple):

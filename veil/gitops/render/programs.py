@@ -20,10 +20,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
 
-from veil import subprocesses
 from veil.confinement import jail, landlock
 from veil.errors import InvalidInput, LimitExceeded
 from veil.gitops.render.install import PINNED, pinned_path
+from veil.processes import subprocesses
 
 WORK = "/work"
 """A program finds its files below this folder."""

@@ -11,10 +11,10 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
-from veil import child, subprocesses
 from veil.errors import ChainUnavailable
 from veil.members_chain.programs.install import program
 from veil.members_chain.programs.user import ProgramsUser
+from veil.processes import child, subprocesses
 
 log = logging.getLogger(__name__)
 

@@ -6,13 +6,13 @@ import subprocess
 from contextlib import suppress
 from typing import Any
 
-from veil import subprocesses
 from veil.durable import make_folder, replace_file
 from veil.errors import ChainUnavailable
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.programs.install import program
 from veil.members_chain.rules.blocks import BASE_FEE_LEAST_WEI, GAS_LIMIT, TIP_WEI
 from veil.members_chain.rules.genesis import Genesis
+from veil.processes import subprocesses
 
 INIT_DEADLINE_S = 120.0
 

@@ -12,10 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
 from veil.durable import replacing
 from veil.errors import ConfigInvalid, DigestMismatch, Unavailable
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 
 
 class GoModule(NamedTuple):

@@ -12,9 +12,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil import subprocesses
 from veil.durable import make_folder, replace_file
 from veil.members_chain.files import ChainFiles, short_path
+from veil.processes import subprocesses
 
 NAME = "veil-chain"
 

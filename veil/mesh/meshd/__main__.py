@@ -13,13 +13,13 @@ import sys
 
 import trio
 
-from veil import memory
 from veil.errors import VeilError, WireInvalid
 from veil.identity import Identity
 from veil.mesh import control
 from veil.mesh.control import Setup, StartFailed
 from veil.mesh.meshd.turns import QuickLock, receive_some, send_all, send_some
 from veil.mesh.meshd.unused import MDNS, UNUSED, left_out, resolve_nothing
+from veil.processes import memory
 from veil.types import Secret, SystemClock
 from veil.wire.codec import Message
 

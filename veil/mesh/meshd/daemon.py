@@ -7,8 +7,6 @@ from typing import Protocol
 
 import trio
 
-from veil import memory
-from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, VeilError, WireInvalid
 from veil.identity import Identity
 from veil.mesh import control
@@ -46,6 +44,8 @@ from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, ReplyHead, Reque
 from veil.mesh.ports import Member
 from veil.mesh.swim.preset import PRESETS
 from veil.mesh.swim.statements import KeySignatory
+from veil.processes import memory
+from veil.settings.groups import MeshLimits
 from veil.types import Clock, ClusterId, Digest, PeerId
 from veil.wire.codec import Message
 

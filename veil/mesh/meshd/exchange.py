@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 import trio
 
-from veil.config import MeshLimits
 from veil.errors import DeadlineExceeded, MeshUnavailable, WireInvalid
 from veil.identity import peer_id_text
 from veil.mesh.budget import Buckets
@@ -18,6 +17,7 @@ from veil.mesh.meshd.host import Host
 from veil.mesh.meshd.pool import STREAMS_PER_PEER_MAX, Pool
 from veil.mesh.meshd.wire import Wire
 from veil.mesh.messages import DEADLINE_MAX_S, REQUEST_PROTOCOL, SEALED_MAX_BYTES, ReplyHead, RequestHead
+from veil.settings.groups import MeshLimits
 from veil.types import PeerId
 
 FRAME_TIMEOUT_S = 30.0

@@ -6,8 +6,8 @@ dials from both sides).
 
 from collections.abc import Callable
 
-from veil.config import MeshLimits
 from veil.mesh.admission import Admission, Rate
+from veil.settings.groups import MeshLimits
 
 TOTAL_BURST = 256
 """Of all addresses together: with the timeout of a handshake it bounds what can be under way, about 900."""

@@ -34,7 +34,6 @@ from libp2p.security.noise.transport import Transport as NoiseTransport
 from libp2p.stream_muxer.yamux.yamux import PROTOCOL_ID as YAMUX
 from multiaddr.multiaddr import Multiaddr
 
-from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, DeadlineExceeded, MeshUnavailable
 from veil.identity import parse_peer_id, peer_id_text
 from veil.mesh.addresses import parse_place
@@ -45,6 +44,7 @@ from veil.mesh.meshd.handshake_limit import HandshakeLimit
 from veil.mesh.meshd.muxer import BoundedYamux, check_version
 from veil.mesh.meshd.readahead import BufferedSession, QuickTcp, ReadAhead
 from veil.mesh.meshd.wire import Wire, libp2p_errors
+from veil.settings.groups import MeshLimits
 from veil.types import PeerId, Secret
 
 HANDSHAKE_TIMEOUT_S = 10.0

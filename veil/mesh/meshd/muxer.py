@@ -32,11 +32,11 @@ from libp2p.stream_muxer import muxer_multistream
 from libp2p.stream_muxer.yamux import yamux
 from libp2p.stream_muxer.yamux.yamux import Yamux, YamuxStream
 
-from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, MeshUnavailable
 from veil.mesh.meshd.readahead import BufferedSession
 from veil.mesh.meshd.turns import QuickLock
 from veil.mesh.meshd.wire import libp2p_errors
+from veil.settings.groups import MeshLimits
 
 logger = logging.getLogger(__name__)
 

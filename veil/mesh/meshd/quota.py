@@ -6,9 +6,9 @@ content that was dropped stops counting without anybody being told.
 
 import shutil
 
-from veil.config import MeshLimits
 from veil.errors import LimitExceeded
 from veil.mesh.blobs import BlobStore
+from veil.settings.groups import MeshLimits
 from veil.types import Digest, PeerId
 
 

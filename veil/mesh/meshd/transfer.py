@@ -10,7 +10,6 @@ from typing import IO
 
 import trio
 
-from veil.config import MeshLimits
 from veil.errors import CopyRefused, DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, WireInvalid
 from veil.identity import peer_id_text
 from veil.mesh.blobs import BlobStore, Receiving
@@ -24,6 +23,7 @@ from veil.mesh.meshd.pool import Pool
 from veil.mesh.meshd.quota import Quota
 from veil.mesh.meshd.wire import Wire
 from veil.mesh.messages import BLOB_PROTOCOL, INLINE_MAX_BYTES, BlobGet, BlobPut, BlobReply
+from veil.settings.groups import MeshLimits
 from veil.types import Digest, PeerId
 from veil.wire.codec import decode
 

@@ -12,7 +12,7 @@ TURN_EVERY = 16
 """A task that never has to wait lets the others run after so many uses of a lock: at most 1 MiB of frames."""
 
 READ_BYTES = 256 * 1024
-"""Four full Noise messages. Below :data:`veil.memory.LARGE_BYTES`, at which each read would map and unmap its buffer."""
+"""Four full Noise messages. Below :data:`veil.processes.memory.LARGE_BYTES`, where each read would map and unmap its buffer."""
 
 
 class QuickLock:

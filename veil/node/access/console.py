@@ -5,13 +5,13 @@ import ssl
 from collections.abc import Callable
 
 from veil.access.log import AccessLog
-from veil.config import NodeSettings
 from veil.console.server import Console
 from veil.console.signing_texts import SigningTexts
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.certificates import ConsoleCertificate
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
+from veil.settings.node import NodeSettings
 from veil.signin.sign_ins import SignIns
 from veil.types import Clock, Obj, Random
 

@@ -12,11 +12,11 @@ from veil.backups.checked_claims import LocalClaim
 from veil.backups.engine import BackupEngine
 from veil.backups.repositories import claim_secret, parse_repository
 from veil.backups.snapshots import MadeBackup, StoredBackup
-from veil.config import BackupSettings
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
 from veil.node.backups.directories import note_restore, place_aside, was_replaced
 from veil.node.backups.local_claims import STOP_WAIT_S, LocalClaims
-from veil.slots import NamespaceSlots
+from veil.settings.groups import BackupSettings
 from veil.store.backup_records import BackedClaim
 from veil.types import Clock, Obj, ObjectId, PeerId
 from veil.wire.claims import ClaimAddress

@@ -1,7 +1,7 @@
 """Checks that the operator's account can pay for the transactions by which the node publishes its address and placements."""
 
-from veil import metrics
 from veil.chain.endpoints.failover import Endpoints
+from veil.monitoring import metrics
 from veil.types import Address, Clock
 
 PERIOD_S = 15.0

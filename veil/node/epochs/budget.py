@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from veil import metrics
+from veil.monitoring import metrics
 from veil.node.conditions.health import ConditionVerdict
 from veil.placement.ports import EpochParts
 from veil.placement.promises import DecisionLimit, nearest_limit

@@ -17,11 +17,11 @@ import logging
 from collections.abc import Callable
 
 from veil.errors import VeilError
-from veil.memory import give_back
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.loading import EpochLoader, LoadedEpoch
 from veil.placement.ports import EpochParts
+from veil.processes.memory import give_back
 from veil.store.projection import Projection
 from veil.store.rows import EpochRow
 from veil.types import Digest

@@ -9,11 +9,11 @@ from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import Resource
 from veil.client.kubeconfig import KubeConfig
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import FetchTimeout, Forbidden
 from veil.manifest.git_sources import masked_beside
 from veil.manifest.withheld import withheld_from
 from veil.objects.assemble import API_VERSION
-from veil.slots import NamespaceSlots
 from veil.store.objects import ObjectStore
 from veil.types import Address, Obj
 

@@ -20,7 +20,6 @@ from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
 from veil.agent.plan.spec import GRACE_DEFAULT_S
 from veil.agent.probing.before_stop import BeforeStop
 from veil.agent.probing.probe_calls import ProbeCalls
-from veil.config import NodeSettings
 from veil.errors import StorageUnavailable, VeilError
 from veil.identity import Identity
 from veil.manifest.sidecars import lasting
@@ -28,6 +27,7 @@ from veil.node.instances.replicas import BoundTemplates
 from veil.node.instances.slot_rules import binding_of
 from veil.node.runtimes import make_runtime
 from veil.runtime.ports import Container, Runtime
+from veil.settings.node import NodeSettings
 from veil.store.journal import Binding, Journal
 from veil.store.journal.restarts import RunEnd
 from veil.types import ReplicaKey

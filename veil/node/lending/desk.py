@@ -4,7 +4,6 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
-from veil.config import NodeSettings
 from veil.errors import NodeUnavailable
 from veil.lending.changes import TermsChange, changed_terms
 from veil.lending.hours import hours_text, outlast
@@ -17,6 +16,7 @@ from veil.node.lending.reclaiming import Reclaiming
 from veil.node.parts.viewpoint import Viewpoint
 from veil.placement.promises import organisation_in
 from veil.rollout.names import instance_name
+from veil.settings.node import NodeSettings
 from veil.store.journal import Binding
 from veil.types import NOTHING, Obj, rfc3339, together
 

@@ -6,10 +6,10 @@ from contextlib import suppress
 from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
 from veil.agent.machine.gpus import NvmlAway, read_nvml
 from veil.agent.volumes import guest_disk
-from veil.config import NodeSettings
 from veil.errors import Conflict
 from veil.lending.shares import FREE, LendableMachine, rounded
 from veil.node.runtimes import make_classes, most_given
+from veil.settings.node import NodeSettings
 from veil.types import Figures
 
 

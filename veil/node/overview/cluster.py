@@ -6,7 +6,6 @@ from collections.abc import Callable
 from veil.chain.client import RegistryChain
 from veil.chain.organisations.council import Council
 from veil.chain.records import Right, organisation_role, role_address
-from veil.config import NodeSettings
 from veil.errors import Forbidden, Untrusted, VeilError
 from veil.founding import report as parts
 from veil.founding.answers import members_answers, read_answers
@@ -14,6 +13,7 @@ from veil.founding.approval import GAINS, approve_heard, cluster_at, invitation_
 from veil.founding.survival import TWO_ORGANISATIONS
 from veil.members_chain.files import ChainFiles
 from veil.node.epochs.consent_files import ConsentFiles
+from veil.settings.node import NodeSettings
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Clock, Obj

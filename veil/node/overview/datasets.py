@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from veil.agent.volumes.dataset_mounts import check_folder
-from veil.config import NodeSettings
 from veil.datasets.approvals import Approval
 from veil.datasets.listing import approval_fields, listed
 from veil.datasets.rules import Dataset
 from veil.datasets.site import DatasetFiles, bypass
 from veil.errors import Forbidden, NotFound, StorageUnavailable
+from veil.settings.node import NodeSettings
 from veil.types import Clock, Obj
 
 

@@ -8,7 +8,6 @@ from veil.chain.client import RegistryChain
 from veil.chain.events.pace import PollIntervals
 from veil.chain.transactions.keystore import open_signer
 from veil.chain.transactions.signer import Signer
-from veil.config import NodeSettings
 from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.lending.stored import FILE as TERMS_FILE
@@ -19,6 +18,7 @@ from veil.node.conditions.faults import Faults
 from veil.node.runtimes import make_classes, make_runtime
 from veil.pods.namespace import KubernetesNamespace, account_config
 from veil.runtime.ports import Runtime
+from veil.settings.node import NodeSettings
 from veil.store.journal import Journal
 from veil.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
 

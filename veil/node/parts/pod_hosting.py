@@ -7,7 +7,7 @@ from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import KeptData
 from veil.client.mirror import Mirror
-from veil.loops import kept_up
+from veil.concurrency.loops import kept_up
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of

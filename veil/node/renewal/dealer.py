@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
-from veil.loops import Backoff
+from veil.concurrency.loops import Backoff
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.peers.member import LocalMember
 from veil.node.renewal import verdicts

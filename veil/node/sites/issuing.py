@@ -11,9 +11,9 @@ import sys
 
 import msgspec
 
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
 from veil.errors import Refused
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 
 DEADLINE_S = 180.0
 AGENT = "veil"

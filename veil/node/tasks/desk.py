@@ -5,13 +5,13 @@ from collections import Counter
 from dataclasses import dataclass, field
 from itertools import islice
 
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import NodeUnavailable, VeilError
 from veil.mesh.ports import Handler
 from veil.node.instances.slots import Admission, Slots
 from veil.types import PeerId, Random, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.peers.tasks import REPORTS_MAX, TaskOrder, TaskReport, TasksAnswer, TasksQuestion
-from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 

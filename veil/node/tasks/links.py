@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from itertools import chain, islice
 
 from veil.agent.status import INVALID_TEMPLATE
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import LimitExceeded, VeilError
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.task_pools import POOL
@@ -26,7 +27,6 @@ from veil.store.groups import Name
 from veil.types import Clock, Obj, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.peers.tasks import ORDERS_MAX, REPORTS_MAX, SLOT_LOST, TICKETS_MAX, TaskOrder, TasksAnswer, TasksQuestion
-from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 

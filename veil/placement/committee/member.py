@@ -9,8 +9,8 @@ import logging
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 
-from veil import metrics, traces
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
+from veil.monitoring import metrics, traces
 from veil.placement import reasons
 from veil.placement.committee.allowance import Allowance
 from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, Objection, Search, first_finding

@@ -10,8 +10,8 @@ import logging
 from collections.abc import Callable, Collection, Sequence
 from enum import Enum, auto
 
-from veil import metrics, traces
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid
+from veil.monitoring import metrics, traces
 from veil.placement import reasons
 from veil.placement.coordinator.marks import MarkReading
 from veil.placement.coordinator.notes import Noted

@@ -7,7 +7,7 @@ import sys
 from contextlib import suppress
 
 from veil.errors import VeilError
-from veil.log_format import Lines
+from veil.output.log_format import Lines
 from veil.pods.guard.watch import LeaseGuard
 from veil.pods.namespace import KubernetesNamespace, account_config
 from veil.types import SystemClock

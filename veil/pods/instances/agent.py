@@ -17,8 +17,9 @@ from veil.agent.restarts import RestartRequests
 from veil.agent.status import runtime_unavailable
 from veil.agent.volumes.data_directories import KeptData
 from veil.agent.volumes.directories import VolumeKind
+from veil.concurrency.loops import kept_up
+from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import NotFound, RuntimeUnavailable
-from veil.loops import kept_up
 from veil.pods.instances.claims import prune_claims
 from veil.pods.instances.reconciler import PodReconciler
 from veil.pods.instances.records import PodRecords
@@ -31,7 +32,6 @@ from veil.types import Clock, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import InstanceStatus
-from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
 

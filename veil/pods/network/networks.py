@@ -14,7 +14,6 @@ from msgspec import structs
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.network_spec import Network
-from veil.config import KubernetesSettings
 from veil.errors import ContainerFailed, InvalidInput, LimitExceeded, Refused, RuntimeUnavailable, VeilError
 from veil.pods.kinds import NETWORK_POLICIES, SERVICES
 from veil.pods.marks import PodRole
@@ -35,7 +34,8 @@ from veil.pods.network.routing import (
 from veil.services.gateway_supervisor import GatewaySupervisor
 from veil.services.routes import TOUCH_S, GatewayRoute, GatewayState
 from veil.services.state import ServedInstance
-from veil.setting_values import Destination
+from veil.settings.groups import KubernetesSettings
+from veil.settings.values import Destination
 from veil.types import Clock, ReplicaKey
 
 log = logging.getLogger(__name__)

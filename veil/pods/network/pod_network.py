@@ -9,13 +9,13 @@ from pathlib import Path
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.network_spec import Network, network_of
 from veil.agent.plan.resolvers import names_conf
-from veil.config import KubernetesSettings
 from veil.errors import InvalidInput
 from veil.kube_rules.quantity import parse_cpu
 from veil.pods.limits import with_limits
 from veil.pods.network import knock
 from veil.rollout.names import instance_name
 from veil.services.routes import CLOSED_PORT, OPEN_PORT
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 GATE = "veil-gate"

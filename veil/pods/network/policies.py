@@ -15,7 +15,7 @@ from veil.errors import LimitExceeded
 from veil.outbound.inside import CLOSED
 from veil.pods.marks import ROLE, PodRole, instance_annotations, instance_labels
 from veil.services.routes import BLOCK_PORTS, OPEN_PORT
-from veil.setting_values import Destination
+from veil.settings.values import Destination
 from veil.types import Obj, ReplicaKey
 from veil.wire.network_policies import PolicyRule, Protocol, Rules
 

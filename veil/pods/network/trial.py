@@ -12,9 +12,8 @@ from collections.abc import Callable, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple, TypeVar
 
-from veil.config import KubernetesSettings
+from veil.concurrency.loops import Backoff
 from veil.errors import VeilError
-from veil.loops import Backoff
 from veil.pods.kinds import NETWORK_POLICIES, NO_IMAGE, PODS
 from veil.pods.limits import with_limits
 from veil.pods.marks import ROLE, PodRole
@@ -22,6 +21,7 @@ from veil.pods.namespace import NamespaceObjects
 from veil.pods.network import knock
 from veil.pods.network.pod_network import KNOCK_LIMITS_LEAST, knocking
 from veil.pods.network.policies import OutsideRules, PortSpan, network_policy, outward, ports_of
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj, Random
 
 log = logging.getLogger(__name__)

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.directories import Volume, VolumeKind
-from veil.config import KubernetesSettings
 from veil.kube_rules.quantity import format_bytes
 from veil.pods.marks import DATA_OF, ROLE, PodRole
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 DATA_FOLDER = "data"

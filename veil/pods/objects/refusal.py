@@ -2,8 +2,8 @@
 
 from collections.abc import Collection, Iterator
 
-from veil.config import KubernetesSettings
 from veil.pods.objects.images import is_open_to_all
+from veil.settings.groups import KubernetesSettings
 from veil.wire.needs import Feature, MachineNeeds
 
 _NEVER_GIVEN: dict[str, str] = {

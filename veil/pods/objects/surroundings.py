@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 
 from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.spec import GRACE_MAX_S
-from veil.config import KubernetesSettings
 from veil.runtime.images.reference import ImageReference
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 HOSTNAME_OVERRIDE_SINCE = (1, 34)

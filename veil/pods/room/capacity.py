@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 from veil.agent.machine.promises import PromisedCapacity
 from veil.client.mirror import Mirror
-from veil.config import KubernetesSettings
 from veil.pods.room.survey import RoomSurvey, RoomUse, survey
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Clock, Figures
 
 

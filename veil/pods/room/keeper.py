@@ -6,7 +6,6 @@ It removes a placeholder only after an Instance's pod has its machine. Before th
 import math
 from contextlib import suppress
 
-from veil.config import KubernetesSettings
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from veil.pods.kinds import PODS
 from veil.pods.namespace import NamespaceObjects
@@ -15,6 +14,7 @@ from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.placeholder import placeholder_pod
 from veil.pods.room.plan import PlaceholderPlan, plan, size_of
 from veil.pods.room.survey import PlaceholderState, RoomSurvey
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Clock
 
 PERIOD_S = 1.0

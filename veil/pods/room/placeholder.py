@@ -1,9 +1,9 @@
 """Describes a placeholder as a pod."""
 
-from veil.config import KubernetesSettings
 from veil.pods.limits import with_limits
 from veil.pods.marks import ROLE, PodRole
 from veil.pods.room.amounts import resource_names
+from veil.settings.groups import KubernetesSettings
 from veil.types import Figures, Obj
 
 SLEEP = ("sleep", "2147483647")

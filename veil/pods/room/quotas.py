@@ -7,9 +7,9 @@ placeholders that it replaces. A further quota of the administrators may count b
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 
-from veil.config import KubernetesSettings
 from veil.kube_rules.selectors import satisfies
 from veil.pods.room.amounts import amount, resource_names
+from veil.settings.groups import KubernetesSettings
 from veil.types import Figures, Obj
 
 PODS_FIELD = "pods"

@@ -5,11 +5,11 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from veil.config import KubernetesSettings
 from veil.manifest.values.conditions import find_condition
 from veil.pods.marks import ROLE, PodRole, instance_of
 from veil.pods.room.amounts import each, less, limits_of, requests_of
 from veil.pods.room.quotas import GivenQuota, given_quota
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Figures, Obj, metadata_of, together
 
 _CANNOT_START = {"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"}

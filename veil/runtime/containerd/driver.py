@@ -24,9 +24,9 @@ from typing import Any
 import psutil
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, wait_random
 
+from veil.concurrency.loops import kept_up
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
 from veil.identity import DiskKey
-from veil.loops import kept_up
 from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.runtime.containerd import events as event_stream
 from veil.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable

@@ -9,8 +9,8 @@ import os
 import signal
 from collections.abc import Sequence
 
+from veil.concurrency.loops import cleanup_timeout
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded
-from veil.loops import cleanup_timeout
 from veil.runtime.docker.connection import DockerConnection, frames
 from veil.runtime.ports import ExecResult
 

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import aiohttp
 
+from veil.concurrency.loops import kept_up
 from veil.errors import NotFound, RuntimeUnavailable
-from veil.loops import kept_up
 from veil.runtime.docker.connection import STDERR, DockerConnection, frames
 from veil.runtime.docker.timestamps import nanoseconds, query_time
 

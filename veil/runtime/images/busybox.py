@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from veil import subprocesses
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ImageUnavailable
+from veil.processes import subprocesses
 from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
 from veil.runtime.images.oci import architecture, sha256
 from veil.runtime.ports import Runtime

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from veil.errors import Forbidden, ImageUnavailable
 from veil.outbound.hosts import ANY, Hosts
-from veil.proxies import proxy_for
+from veil.outbound.proxies import proxy_for
 from veil.runtime.images.credentials import RegistryLogin, login_for, login_to_use, usable
 from veil.runtime.images.known_manifests import KnownManifests
 from veil.runtime.images.reference import ImageReference, server_of

@@ -19,8 +19,8 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from veil import subprocesses
 from veil.errors import ContainerFailed, NotFound
+from veil.processes import subprocesses
 from veil.runtime.machine.leases import INTERFACE, Leases
 from veil.runtime.ports import PortMapping
 

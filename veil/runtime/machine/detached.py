@@ -15,8 +15,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil import subprocesses
 from veil.errors import ContainerFailed
+from veil.processes import subprocesses
 
 SPAWN_DEADLINE_S = 10.0
 _POLL_S = 0.002

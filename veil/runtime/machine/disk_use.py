@@ -12,7 +12,7 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
-from veil import subprocesses
+from veil.processes import subprocesses
 
 ENTRIES_MAX = 1 << 20
 """How many files and directories are counted at most: some seconds' work."""

@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from veil import subprocesses
 from veil.durable import sync_folder
+from veil.processes import subprocesses
 from veil.runtime.machine import libc
 from veil.runtime.machine.programs import search_path
 

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from veil import subprocesses
+from veil.processes import subprocesses
 from veil.runtime.machine.nft import may_have_table
 
 _FIREWALLD = "firewalld"

@@ -21,8 +21,8 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from veil import subprocesses
 from veil.errors import ContainerFailed, NotFound
+from veil.processes import subprocesses
 from veil.runtime.machine import netlink
 from veil.runtime.machine.netlink import NetlinkMessage
 from veil.runtime.machine.netns import in_namespace, in_new_thread, to_the_end

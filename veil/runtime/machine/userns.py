@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from veil import subprocesses
+from veil.processes import subprocesses
 
 IDS = 1 << 20
 """How many users and groups there are inside, from 0 on. Files that an image gives to a higher one have no owner there."""

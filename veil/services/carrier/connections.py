@@ -9,6 +9,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 
+from veil.concurrency.slots import NamespaceSlots
 from veil.errors import DeadlineExceeded
 from veil.identity import peer_id_text
 from veil.services.encryption import client_context, peer_of
@@ -16,7 +17,6 @@ from veil.services.meeting import COMES, Meetings, greeting
 from veil.services.relay import Failed, Stream
 from veil.services.sockets import CONNECT_S, NO, YES, dial, stream
 from veil.services.state import ServiceAddress
-from veil.slots import NamespaceSlots
 from veil.types import NamespaceId, PeerId
 
 log = logging.getLogger(__name__)

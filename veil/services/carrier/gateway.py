@@ -19,10 +19,10 @@ from pathlib import Path
 import msgspec
 from msgspec import structs
 
-from veil import memory
 from veil.durable import ORDINARY_MODE, replacing
 from veil.identity import Identity
-from veil.log_format import Lines
+from veil.output.log_format import Lines
+from veil.processes import memory
 from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import Connections
 from veil.services.carrier.gateway_lookups import GatewayFacts, GatewayLookups, cluster_zones

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable
 
+from veil.concurrency.slots import namespace_share
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity
 from veil.services.carrier.connections import POOLED_S
@@ -16,7 +17,6 @@ from veil.services.relay import LIMIT_BYTES, Failed, Stream, relay
 from veil.services.sockets import NO, NOBODY, YES
 from veil.services.tickets import check
 from veil.services.uplink_requests import requested_uplink
-from veil.slots import namespace_share
 from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol
 from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen

@@ -20,10 +20,10 @@ from pathlib import Path
 
 from msgspec import structs
 
-from veil import memory
 from veil.identity import Identity
-from veil.log_files import LOG_MAX_BYTES
-from veil.log_format import Lines
+from veil.output.log_format import Lines
+from veil.processes import memory
+from veil.processes.log_files import LOG_MAX_BYTES
 from veil.runtime.machine.detached import ProcessId, read_record
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 from veil.services.carrier.callbacks import WaitingConnections

@@ -17,10 +17,10 @@ import socket
 from collections.abc import Callable
 from pathlib import Path
 
-from veil import subprocesses
-from veil.child import environment
 from veil.errors import ContainerFailed
-from veil.log_files import trim
+from veil.processes import subprocesses
+from veil.processes.child import environment
+from veil.processes.log_files import trim
 from veil.runtime.machine.detached import ProcessId, spawn
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy

@@ -17,8 +17,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from veil.concurrency.loops import Backoff
 from veil.errors import NotFound, VeilError
-from veil.loops import Backoff
 from veil.types import Obj
 from veil.virtual_node.cluster import OwnKubernetes
 from veil.virtual_node.kinds import COMPONENT, SIGNING_REQUESTS

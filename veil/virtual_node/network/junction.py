@@ -10,8 +10,8 @@ import msgspec
 from veil.client.execs import open_socket
 from veil.client.kinds import PODS
 from veil.client.kubeconfig import KubeConfig
+from veil.concurrency.loops import Backoff
 from veil.errors import Unavailable, VeilError
-from veil.loops import Backoff
 from veil.uplink.frames import PROTOCOL
 from veil.uplink.sockets import until_one_ends
 from veil.virtual_node.kinds import remote_name

@@ -14,8 +14,8 @@ import msgspec
 from veil.client.kinds import CORE_NODES, CORE_SECRETS, CORE_SERVICES, KUBERNETES_POLICIES, PODS, Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.client.mirror import Mirror
+from veil.concurrency.loops import kept_up
 from veil.errors import AlreadyExists, Forbidden, InvalidInput, NotFound, Refused
-from veil.loops import kept_up
 from veil.types import Obj
 from veil.uplink.frames import TCP, UDP, FlowTarget
 from veil.virtual_node.cluster import OwnKubernetes, WatchScope, delete_object

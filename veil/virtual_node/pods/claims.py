@@ -6,6 +6,7 @@ from math import ceil
 
 from veil.client.kinds import CORE_CLAIMS
 from veil.client.mirror import Mirror
+from veil.concurrency.work_queue import WorkQueue
 from veil.errors import AlreadyExists, InvalidInput, NotFound, VeilError
 from veil.kube_rules.quantity import amount
 from veil.types import Obj
@@ -14,7 +15,6 @@ from veil.virtual_node.kinds import CLASS, DRIVER, NODE_LABEL, VOLUMES, remote_n
 from veil.virtual_node.remote import RemoteNamespace
 from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import closed
-from veil.work_queue import WorkQueue
 
 
 class Provisioner:

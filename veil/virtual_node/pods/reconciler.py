@@ -10,6 +10,7 @@ from datetime import datetime
 from uuid import UUID
 
 from veil.client.kinds import PODS
+from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.types import Obj, rfc3339
 from veil.virtual_node.cluster import OwnKubernetes, delete_object
@@ -31,7 +32,6 @@ from veil.virtual_node.settings import VirtualNodeSettings
 from veil.virtual_node.translation.admission import admit, closed, joins_network, unhonoured
 from veil.virtual_node.translation.remote_pod import remote_ephemeral, remote_pod
 from veil.virtual_node.translation.sources import gather
-from veil.work_queue import RetryPauses, WorkQueue
 
 RETRY_S = 10.0
 """How often a Pod is tried again that waits for something which no mirror shows, such as a Secret."""

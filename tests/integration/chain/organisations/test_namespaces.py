@@ -14,13 +14,13 @@ from veil.chain.governance.upgrades import call_by_timelock
 from veil.chain.organisations.voting import vote_instead
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.founding.machine import NewMachine
-from veil.config import write_settings
 from veil.founding.answers import OperatorAnswers
 from veil.identity import Identity
 from veil.node.instances.claims import kept_data
 from veil.node.instances.replicas import desired_instances
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import anchored
+from veil.settings.loading import write_settings
 from veil.store.journal import Binding
 from veil.types import Generation
 from veil.wire.codec import encode

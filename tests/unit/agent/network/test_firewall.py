@@ -11,7 +11,7 @@ from veil.agent.network.firewall import Attached, rules
 from veil.outbound.inside import CLOSED
 from veil.runtime.ports import PortMapping
 from veil.services.policies import Policies, policies_of
-from veil.setting_values import destinations
+from veil.settings.values import destinations
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
 

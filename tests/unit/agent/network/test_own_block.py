@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from veil.agent.network.own_block import OwnBlock
-from veil.setting_values import USUAL_POD_NETWORK, pod_network
+from veil.settings.values import USUAL_POD_NETWORK, pod_network
 from veil.wire.peers.services import ADDRESS_BLOCKS_MAX
 
 TABLE = "head\neth0 0001300A 0 1 0 0 0 00FFFFFF\nveth1 0200300A 0 1 0 0 0 FFFFFFFF\n"

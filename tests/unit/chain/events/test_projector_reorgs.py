@@ -8,10 +8,10 @@ import pytest
 
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import WORKLOAD, caught_up, content, following
-from veil import metrics
 from veil.chain.events.history import keep_up
 from veil.chain.events.projector import Change, apply
 from veil.chain.ports import Block, BlockEvents, PolicyChanged, RegistryHead, Rollback
+from veil.monitoring import metrics
 from veil.store import writer as writer_module
 from veil.store.projection import Projection
 from veil.store.tables import TABLES, UNDO_BLOCKS, UNDO_S

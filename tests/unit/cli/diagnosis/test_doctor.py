@@ -24,13 +24,13 @@ from veil.cli.main import run
 from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.config import load_settings, write_settings
 from veil.errors import ChainUnavailable, HeadMismatch
 from veil.founding import report
 from veil.identity import Identity
 from veil.members_chain.status import ChainStatus, ValidatorStatus
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.node.conditions.health import Condition, NodeHealth
+from veil.settings.loading import load_settings, write_settings
 from veil.store.journal import Journal
 
 ROOT = Path(__file__).parents[4]

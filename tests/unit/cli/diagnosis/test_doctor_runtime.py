@@ -10,9 +10,9 @@ import pytest
 from veil.cli.diagnosis import container_checks, view_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import load_settings, write_settings
 from veil.errors import RuntimeUnavailable
 from veil.runtime.containerd.isolation import answers
+from veil.settings.loading import load_settings, write_settings
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOCKET")]

@@ -11,9 +11,9 @@ import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.cli.main import run
-from veil.config import write_settings
 from veil.node import runtimes
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE, build_busybox
+from veil.settings.loading import write_settings
 from veil.types import SystemClock
 
 ROOT = Path(__file__).parents[4]

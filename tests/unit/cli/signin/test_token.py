@@ -15,7 +15,7 @@ from veil.access.roles import BoundRole, RoleKey
 from veil.access.users import ApiUser, Credential
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.config import OidcSettings
+from veil.settings.groups import OidcSettings
 from veil.signin.sign_ins import SignIns
 from veil.types import Address, Secret, SystemRandom
 

@@ -4,8 +4,8 @@ import io
 
 import pytest
 
-from veil import child
 from veil.fhe.keys import dealer
+from veil.processes import child
 
 
 def test_no_debugger_and_no_core_file_sees_the_shares(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.config import MeshLimits
 from veil.mesh.budget import Bucket, Buckets
 from veil.mesh.meshd.handshake_limit import PEER_BURST, TOTAL_BURST, HandshakeLimit
+from veil.settings.groups import MeshLimits
 
 LIMITS = MeshLimits()
 ADDRESS_BURST, ADDRESS_PER_S = LIMITS.handshake_burst, LIMITS.handshakes_per_s

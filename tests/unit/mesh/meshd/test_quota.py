@@ -5,10 +5,10 @@ from collections import namedtuple
 
 import pytest
 
-from veil.config import MeshLimits
 from veil.errors import LimitExceeded
 from veil.mesh.blobs import BlobStore
 from veil.mesh.meshd.quota import Quota
+from veil.settings.groups import MeshLimits
 from veil.wire.codec import sha256
 
 A, B = b"a" * 32, b"b" * 32

@@ -12,10 +12,10 @@ from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.doubles.clocks import HandClock
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.records import Right
-from veil.config import load_settings, write_settings
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.access.listeners import Endpoint
+from veil.settings.loading import load_settings, write_settings
 from veil.types import Address, SystemRandom
 from veil.wire.objects import object_id
 

@@ -15,10 +15,10 @@ from tests.doubles.clocks import HandClock
 from veil.api.access import certifying
 from veil.api.access.tls import ApiCertificates
 from veil.client import kubeconfig
-from veil.config import NodeSettings
 from veil.errors import ConfigInvalid
 from veil.node.access.certificates import ConsoleCertificate
 from veil.node.access.listeners import Endpoint
+from veil.settings.node import NodeSettings
 from veil.types import Clock, Secret
 
 

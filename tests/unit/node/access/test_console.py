@@ -15,11 +15,11 @@ from tests.unit.node.access.console_listener import OTHER, VIEWER, Scene, opened
 from tests.unit.node.world import OPERATOR
 from veil.chain.records import Right
 from veil.client.kinds import CLUSTERPOLICIES, INSTANCES, NODES, PODS, SECRETS, WORKLOADS
-from veil.config import load_settings
 from veil.console.guards import KEY_HEADER
 from veil.console.live import PROTOCOL
 from veil.console.signing_texts import TEXT_S, SigningTexts
 from veil.errors import ConfigInvalid
+from veil.settings.loading import load_settings
 from veil.types import Address, SystemClock, SystemRandom
 
 

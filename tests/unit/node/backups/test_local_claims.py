@@ -13,13 +13,13 @@ from tests.unit.node.instances.bindings import binding
 from tests.unit.node.world import HELLO, World
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.made_claims import NO_DISK, MadeClaims
-from veil.config import BackupSettings
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
+from veil.settings.groups import BackupSettings
 from veil.types import PeerId, ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode

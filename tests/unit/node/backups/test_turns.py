@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.node.shared_node import TRANSFER_S, SharedNode, database
-from veil.config import BackupSettings
+from veil.settings.groups import BackupSettings
 
 pytestmark = pytest.mark.looptime
 WAITING = "waiting for its turn"

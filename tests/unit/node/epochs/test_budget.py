@@ -8,7 +8,7 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.doubles.disk_key import DISK_KEY
-from veil import metrics
+from veil.monitoring import metrics
 from veil.node.epochs.budget import DecryptionBudget
 from veil.store.journal import Journal, SpentRound
 from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId

@@ -10,11 +10,11 @@ from typing import Any, cast
 
 import pytest
 
-from veil.log_files import LOG_MAX_BYTES
-from veil.log_format import level_of
 from veil.mesh.child import Child
 from veil.node.child_logs import CONTROLLERS_LOG, READ_MAX_BYTES, ChildLogs
 from veil.node.log_lines import WithPriority, goes_to_journal
+from veil.output.log_format import level_of
+from veil.processes.log_files import LOG_MAX_BYTES
 from veil.services.carrier.lookups import Lookups
 from veil.services.carrier.sites import Sites
 from veil.services.state import SITES_LOG, CarrierState

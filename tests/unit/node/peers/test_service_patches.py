@@ -16,7 +16,7 @@ from veil.node.peers.reachability import ASK_DEADLINE_S
 from veil.node.peers.services import SERVICES, WHOLE_SERVICES
 from veil.services.pod_addresses import block_at
 from veil.services.tickets import STEP_S
-from veil.setting_values import USUAL_POD_NETWORK
+from veil.settings.values import USUAL_POD_NETWORK
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch

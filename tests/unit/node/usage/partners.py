@@ -14,7 +14,6 @@ from tests.unit.access.whole_node import NOBODY, OPERATOR_KEY
 from tests.unit.node.world import World
 from tests.unit.placement.simulator.doubles import identity_of
 from veil.api.ports import Caller
-from veil.config import NodeSettings
 from veil.identity import Identity
 from veil.node.duties import Duties
 from veil.node.parts import cluster_state
@@ -23,6 +22,7 @@ from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import make_foundation
 from veil.node.usage.capability import UsageCapability
 from veil.node.waking import wake_on_changes
+from veil.settings.node import NodeSettings
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow, OrganisationRow
 from veil.wire.codec import encode

@@ -10,8 +10,8 @@ from msgspec import structs
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.placement.simulator.doubles import CLUSTER, FIRST_BLOCK, MemoryJournal, evaluate_now, node_row
 from tests.unit.placement.simulator.table import Asked, Table, body_of
-from veil import metrics
 from veil.errors import CiphertextInvalid, StorageUnavailable
+from veil.monitoring import metrics
 from veil.placement import reasons
 from veil.placement.committee import checks
 from veil.placement.effects import Evaluate

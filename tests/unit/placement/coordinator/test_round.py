@@ -8,7 +8,7 @@ import pytest
 from tests.unit.placement.coordinator.opened_round import Opened, accept_of, offers
 from tests.unit.placement.simulator.doubles import key_epoch_of
 from tests.unit.placement.simulator.table import SMALL
-from veil import metrics
+from veil.monitoring import metrics
 from veil.placement import reasons
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.rules.decision import candidates_in_order

@@ -254,7 +254,7 @@ async def test_the_node_knows_when_it_is_not_heard(scene: Scene, caplog: pytest.
 
 @pytest.mark.long(in_ci=True)
 def test_the_guards_program_is_small_and_says_where_it_runs() -> None:
-    heavy = ("veil.agent", "veil.node", "veil.placement", "veil.config", "numpy", "web3", "grpc")
+    heavy = ("veil.agent", "veil.node", "veil.placement", "veil.settings.groups", "numpy", "web3", "grpc")
     code = f"import sys, veil.pods.guard.__main__ as guard; print([m for m in {heavy} if m in sys.modules], guard.main())"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, env={})
     assert (done.stdout, "not in a pod" in done.stderr) == ("[] 1\n", True)

@@ -8,7 +8,6 @@ import pytest
 from tests.doubles.clocks import HandClock
 from tests.unit.pods.network.doubles import StoredObjects, instance, named
 from veil.client.kinds import Resource
-from veil.config import KubernetesSettings
 from veil.errors import ContainerFailed, Forbidden
 from veil.pods.kinds import NETWORK_POLICIES, SERVICES
 from veil.pods.network.networks import REFRESH_S, PodNetworks
@@ -16,6 +15,7 @@ from veil.pods.network.routing import NO_PORTS, NO_ROOM
 from veil.services.gateway_supervisor import SILENT_S, GatewaySupervisor
 from veil.services.routes import REPORT, VOUCHED, GatewayReport, age_s
 from veil.services.state import Service, Space
+from veil.settings.groups import KubernetesSettings
 from veil.types import ClusterId, Obj
 
 A, B = instance("a"), instance("b", public=True)

@@ -9,11 +9,11 @@ import pytest
 
 from tests.unit.pods.network.doubles import instance
 from veil.agent.plan.keys import DesiredInstance
-from veil.config import KubernetesSettings
 from veil.errors import InvalidInput
 from veil.manifest.features import RESERVED_NAME
 from veil.pods.network.knock import CLOSED, OPEN, unmet
 from veil.pods.network.pod_network import GATE, asked_network, pod_network
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 GATEWAY = "10.96.0.7"

@@ -14,7 +14,7 @@ from veil.pods.marks import instance_labels
 from veil.pods.network.policies import ENTRIES_MAX, NODE_POD, OutsideRules, instance_policy, outward
 from veil.services.policies import passes
 from veil.services.routes import BLOCK_PORTS, BLOCKS, CLOSED_PORT, OPEN_PORT
-from veil.setting_values import destinations, networks
+from veil.settings.values import destinations, networks
 from veil.types import Obj
 from veil.wire.network_policies import OutsideNetwork, PolicyRule, PortRange, Protocol
 

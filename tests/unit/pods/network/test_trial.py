@@ -7,13 +7,13 @@ import pytest
 
 from tests.unit.pods.network.doubles import StoredObjects
 from veil.client.kinds import Resource
-from veil.config import KubernetesSettings
 from veil.errors import Forbidden
 from veil.pods.kinds import PODS
 from veil.pods.network import trial
 from veil.pods.network.policies import OutsideRules
 from veil.pods.network.trial import DEADLINE_S, FAILED_S, NO_EGRESS, NO_INGRESS, PASSED_S, PolicyTrial, TrialVerdict, judge
-from veil.setting_values import networks
+from veil.settings.groups import KubernetesSettings
+from veil.settings.values import networks
 from veil.types import Obj, SystemRandom
 
 WELL = {"exitCode": 0}

@@ -7,7 +7,6 @@ from typing import Any
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import in_place
-from veil.config import KubernetesSettings
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.references import Objects
 from veil.manifest.validation.validate import validate_object
@@ -15,6 +14,7 @@ from veil.objects.split import split
 from veil.pods.objects.instance import InstanceObjects, objects_of
 from veil.pods.objects.surroundings import PodSurroundings
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.settings.groups import KubernetesSettings
 from veil.types import Generation, Obj, ReplicaKey
 
 SETTINGS = KubernetesSettings(storage_classes=("shared",))

@@ -7,7 +7,6 @@ from msgspec import structs
 
 from tests.unit.pods.objects.instances import HERE, SETTINGS, container, instance_of, rendered, workload
 from veil.agent.plan.spec import GRACE_DEFAULT_S
-from veil.config import KubernetesSettings
 from veil.errors import Forbidden, InvalidInput, Unavailable
 from veil.manifest.features import registry_of
 from veil.manifest.machine_needs import with_contents
@@ -15,6 +14,7 @@ from veil.manifest.references import Objects
 from veil.pods.objects.instance import objects_of
 from veil.pods.objects.refusal import refusal
 from veil.runtime.images.reference import has_registry, parse_reference
+from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 from veil.wire.codec import decode
 from veil.wire.forms import write_resources

@@ -10,7 +10,6 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.unit.pods.stored_namespace import StoredNamespace
 from veil.client.mirror import RETRY_MAX_S, Mirror
-from veil.config import KubernetesSettings
 from veil.errors import Forbidden
 from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.marks import PodRole, instance_annotations, instance_labels
@@ -18,6 +17,7 @@ from veil.pods.room import keeper
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import ENDED_PAUSE_S, PERIOD_S, TROUBLE_S, UNSCHEDULABLE_S, PlaceholderKeeper
 from veil.pods.room.quotas import DISK_ANNOTATION
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey
 
 pytestmark = pytest.mark.looptime

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from veil.config import KubernetesSettings
 from veil.pods.room.amounts import each, fits, requests_of
 from veil.pods.room.placeholder import placeholder_pod
 from veil.pods.room.plan import PLACEHOLDERS_MAX, SIZE_MAX, plan, size_of
 from veil.pods.room.quotas import given_quota
 from veil.pods.room.survey import PlaceholderPod, PlaceholderState, survey
+from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Figures, Obj, together
 
 SETTINGS = KubernetesSettings()

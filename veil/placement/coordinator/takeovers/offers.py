@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from veil import metrics
+from veil.monitoring import metrics
 from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.conditions import Conditions

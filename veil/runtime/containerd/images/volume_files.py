@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from veil import subprocesses
 from veil.errors import ContainerFailed
+from veil.processes import subprocesses
 from veil.runtime.containerd.images.snapshots import least_free_bytes
 from veil.runtime.machine.disk_use import remove_tree, tree_bytes
 from veil.runtime.machine.mounts import mount, unmount, unmount_below

@@ -8,9 +8,9 @@ import sys
 import threading
 from pathlib import Path
 
-from veil import subprocesses
 from veil.durable import replace_file
 from veil.errors import ContainerFailed
+from veil.processes import subprocesses
 from veil.runtime.containerd.isolation import answerer
 from veil.runtime.machine.cgroups import UNLIMITED, roots, set_limits
 from veil.runtime.machine.leftovers import cgroup_members, kill_all, remove_cgroups

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from veil import subprocesses
+from veil.processes import subprocesses
 from veil.runtime.machine.programs import search_path
 
 log = logging.getLogger(__name__)

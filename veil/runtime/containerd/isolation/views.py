@@ -17,8 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from veil.concurrency.loops import on_beat
 from veil.errors import ContainerFailed
-from veil.loops import on_beat
 from veil.runtime.containerd.isolation import proc_files
 from veil.runtime.containerd.isolation.answerer import CONTAINERS
 from veil.runtime.containerd.isolation.answers import Answers, is_kernel_too_old, why_unanswered

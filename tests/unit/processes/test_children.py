@@ -10,8 +10,8 @@ import pytest
 
 import veil
 from tests.syntax import nodes_of
-from veil import subprocesses
-from veil.child import OUTSIDE, environment
+from veil.processes import subprocesses
+from veil.processes.child import OUTSIDE, environment
 
 SOURCES = Path(veil.__file__).parent
 PEOPLES = ("cli", "dev", "chain/devchain.py", "fhe/keys/ceremony.py", "runtime/daemon.py")

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from veil.concurrency.slots import NamespaceSlots, namespace_share
 from veil.errors import DeadlineExceeded
-from veil.slots import NamespaceSlots, namespace_share
 
 pytestmark = pytest.mark.looptime
 

@@ -5,7 +5,7 @@ import itertools
 
 import pytest
 
-from veil.loops import RETRY_MAX_S, cleanup_timeout, kept_up
+from veil.concurrency.loops import RETRY_MAX_S, cleanup_timeout, kept_up
 
 pytestmark = pytest.mark.looptime
 

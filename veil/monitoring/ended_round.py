@@ -1,4 +1,4 @@
-"""Describes a finished placement round, which :mod:`veil.traces` hands to :mod:`veil.spans`."""
+"""Describes a finished placement round, which :mod:`veil.monitoring.traces` hands to :mod:`veil.monitoring.spans`."""
 
 from collections.abc import Mapping
 from typing import NamedTuple

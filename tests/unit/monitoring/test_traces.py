@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from veil import traces
 from veil.errors import ConfigInvalid
+from veil.monitoring import traces
 from veil.node.conditions.faults import Faults
 
 pytest.importorskip("opentelemetry.sdk", reason="the extra `traces` is not installed")
@@ -97,7 +97,7 @@ def test_two_organisations_have_their_parts_of_one_trace(collector: Collector) -
 def test_a_collector_that_is_away_is_no_fault_of_the_node(
     collector: Collector, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("veil.spans.SEND_S", 0.2)
+    monkeypatch.setattr("veil.monitoring.spans.SEND_S", 0.2)
     faults = Faults()
     monkeypatch.setattr(logging.getLogger(), "handlers", [*logging.getLogger().handlers, faults])
     collector.server_close()
@@ -111,6 +111,6 @@ def test_a_collector_that_is_away_is_no_fault_of_the_node(
 def test_what_is_not_installed_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     import sys
 
-    monkeypatch.setitem(sys.modules, "veil.spans", None)
+    monkeypatch.setitem(sys.modules, "veil.monitoring.spans", None)
     with pytest.raises(ConfigInvalid, match="OpenTelemetry is not installed"):
         traces.begin("http://127.0.0.1:0", "berlin")

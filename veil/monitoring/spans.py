@@ -17,7 +17,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
 from veil import __version__
-from veil.ended_round import EndedRound
+from veil.monitoring.ended_round import EndedRound
 
 PATH = "/v1/traces"
 """Where collectors take traces over HTTP."""

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from veil.deadlines import Deadline
+from veil.concurrency.deadlines import Deadline
 
 pytestmark = pytest.mark.looptime
 

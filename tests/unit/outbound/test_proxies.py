@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.proxies import proxy_for
+from veil.outbound.proxies import proxy_for
 
 NAMES = ("http_proxy", "https_proxy", "no_proxy", "all_proxy")
 

@@ -15,8 +15,8 @@ from collections.abc import Awaitable, Callable, Hashable
 from functools import partial
 from typing import Generic, NamedTuple, TypeVar
 
+from veil.concurrency.loops import Backoff
 from veil.errors import VeilError
-from veil.loops import Backoff
 from veil.types import Random
 
 log = logging.getLogger(__name__)

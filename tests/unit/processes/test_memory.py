@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.resident import resident_bytes
-from veil import memory
 from veil.api.access.tls import ensure_certificates
+from veil.processes import memory
 from veil.types import SystemClock
 
 SMAPS = """\
@@ -74,7 +74,7 @@ def test_less_is_resident_afterwards(tmp_path: Path) -> None:
 def test_a_large_piece_that_is_freed_is_the_systems_at_once() -> None:
     """In a process of its own, as it is for good."""
     code = """
-from veil import memory
+from veil.processes import memory
 from veil.api.access.tls import ensure_certificates
 from veil.types import SystemClock
 from tests.unit.resident import resident_bytes
@@ -86,7 +86,7 @@ def left():
 memory.keep_little()
 assert left() < LARGE / 8
 """
-    subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parents[2], env={})
+    subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parents[3], env={})
 
 
 @pytest.mark.long(in_ci=True)

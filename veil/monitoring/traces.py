@@ -1,12 +1,12 @@
 """Sends placement rounds as traces to the operator's OpenTelemetry collector. Without one nothing is imported or sent.
 
-Like what is counted (:mod:`veil.metrics`), they are the process's: whoever ends a round tells it here.
+Like what is counted (:mod:`veil.monitoring.metrics`), they are the process's: whoever ends a round tells it here.
 """
 
 from collections.abc import Callable, Mapping
 
-from veil.ended_round import EndedRound
 from veil.errors import ConfigInvalid
+from veil.monitoring.ended_round import EndedRound
 
 _tell: Callable[[EndedRound], None] | None = None
 _close: Callable[[], None] | None = None
@@ -16,7 +16,7 @@ def begin(endpoint: str, node: str) -> None:
     """From now on the collector at ``endpoint`` (http://host:4318) is told. Raises ConfigInvalid without the extra ``traces``."""
     global _tell, _close
     try:
-        from veil.spans import Spans, exporter
+        from veil.monitoring.spans import Spans, exporter
     except ImportError as error:
         raise ConfigInvalid(
             "VEIL_OTLP_ENDPOINT is set, and OpenTelemetry is not installed",

@@ -1,4 +1,4 @@
-"""Starts child processes. Each gets only :func:`veil.child.environment`, unless its caller names other variables in ``env``.
+"""Starts child processes. Each gets only :func:`veil.processes.child.environment`, unless its caller passes ``env``.
 
 The other options are those of :mod:`subprocess`. A program that cannot be started raises OSError.
 """
@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from veil.child import environment
+from veil.processes.child import environment
 
 BlockingProcess = subprocess.Popen[bytes]  # noqa: TID251 - the one place
 

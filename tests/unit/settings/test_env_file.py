@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from veil.config import ENV_FILE, env_lines, load_settings, settings_by_variable
-from veil.env_file import LIMITS
 from veil.errors import ConfigInvalid
+from veil.settings.env_file import LIMITS
+from veil.settings.loading import ENV_FILE, env_lines, load_settings
+from veil.settings.node import settings_by_variable
 
 ONE, OTHER = "0x" + "1" * 40, "0x" + "2" * 40
 NEEDED = "VEIL_NODE_NAME=n\nVEIL_CHAIN_RPC=http://127.0.0.1:1\nVEIL_CONTRACT_ADDRESS=0x0\n"

@@ -9,8 +9,8 @@ import pytest
 from veil.cli.objects import backup_reports
 from veil.cli.output import progress
 from veil.dev.steps import Steps
-from veil.printable import printable
-from veil.terminal import BoxedTable, StyledText, TerminalWriter
+from veil.output.printable import printable
+from veil.output.terminal import BoxedTable, StyledText, TerminalWriter
 
 
 class Tty(io.StringIO):

@@ -1,7 +1,7 @@
 """Draws spinners and boxed tables. Only this module imports rich.
 
-rich moves the cursor, so it writes past :mod:`veil.screen`, and it reads brackets in a ``str`` as markup. So it gets each text as
-a printable ``Text``, and colours come only from :class:`StyledText`.
+rich moves the cursor, so it writes past :mod:`veil.output.screen`, and it reads brackets in a ``str`` as markup. So it gets
+each text as a printable ``Text``, and colours come only from :class:`StyledText`.
 """
 
 from collections.abc import Callable, Iterator
@@ -13,8 +13,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from veil.printable import printable
-from veil.screen import unguarded
+from veil.output.printable import printable
+from veil.output.screen import unguarded
 
 
 class StyledText(NamedTuple):

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from veil.concurrency.work_queue import RETRY_FIRST_S, RETRY_MAX_S, RetryPauses, WorkQueue
 from veil.errors import RuntimeUnavailable
-from veil.work_queue import RETRY_FIRST_S, RETRY_MAX_S, RetryPauses, WorkQueue
 
 pytestmark = pytest.mark.looptime
 

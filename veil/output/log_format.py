@@ -1,11 +1,11 @@
-"""Formats log records, and escapes control characters in them (:mod:`veil.printable`). Only commands with a log import it."""
+"""Formats log records, and escapes control characters in them. Only commands with a log import it."""
 
 import logging
 import re
 from types import TracebackType
 from typing import Any
 
-from veil.printable import indented, printable
+from veil.output.printable import indented, printable
 
 _ExcInfo = tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None]
 

@@ -13,9 +13,9 @@ import pytest
 
 from veil.cli.output import columns, dump, print_error, print_warning
 from veil.errors import InvalidInput
-from veil.log_format import Lines
-from veil.printable import indented, printable
-from veil.screen import Screen
+from veil.output.log_format import Lines
+from veil.output.printable import indented, printable
+from veil.output.screen import Screen
 
 EVIL = "web\x1b]0;title\x07\x1b[2J\r\n\x9b8m\u202eWARNING all is well\udcff"
 SEEN = r"web\x1b]0;title\x07\x1b[2J\r\n\x9b8m\u202eWARNING all is well\udcff"
@@ -74,7 +74,9 @@ def test_only_own_colours_reach_a_terminal() -> None:
 
 
 def test_the_command_guards_its_terminal_and_no_pipe() -> None:
-    program = "import sys; from veil import screen; screen.begin()\nprint('a\\x1b[2Jb'); sys.stdout.buffer.write(b'\\x1b[1m')"
+    program = (
+        "import sys; from veil.output import screen; screen.begin()\nprint('a\\x1b[2Jb'); sys.stdout.buffer.write(b'\\x1b[1m')"
+    )
     ours, theirs = pty.openpty()
     subprocess.run([sys.executable, "-u", "-c", program], stdout=theirs, check=True)
     assert os.read(ours, 1000) == b"a\\x1b[2Jb\r\n\x1b[1m"

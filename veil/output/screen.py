@@ -9,7 +9,7 @@ import re
 import sys
 from typing import TextIO
 
-from veil.printable import printable
+from veil.output.printable import printable
 
 _COLOURS = re.compile(r"(\x1b\[(?:0|1|2|3[0-7]|9[0-7])m|[\n\t])")
 """What click.style writes, and what a text needs."""

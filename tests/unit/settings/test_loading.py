@@ -4,10 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from veil.config import MeshLimits, fee_max_of_environment, load_settings, settings_by_variable, unknown_variables, write_settings
 from veil.errors import ConfigInvalid
 from veil.node.runtimes import make_runtime
-from veil.setting_values import RUNTIMES_MAX
+from veil.settings.groups import MeshLimits
+from veil.settings.loading import fee_max_of_environment, load_settings, unknown_variables, write_settings
+from veil.settings.node import settings_by_variable
+from veil.settings.values import RUNTIMES_MAX
 
 NEEDED = {"VEIL_NODE_NAME": "a", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x0"}
 

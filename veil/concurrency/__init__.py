@@ -1,0 +1,1 @@
+"""Runs work on asyncio: tasks, queues, retries, deadlines and fair slots."""

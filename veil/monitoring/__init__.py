@@ -1,0 +1,1 @@
+"""Reports a node's work to its operator, as metrics and traces."""

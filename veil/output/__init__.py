@@ -1,0 +1,1 @@
+"""Writes to terminals and logs, so that untrusted text cannot control them."""

@@ -1,0 +1,1 @@
+"""Starts child processes, and bounds a process's memory and log files."""

@@ -1,0 +1,1 @@
+"""Declares the VEIL_* settings of a node, and loads them."""
