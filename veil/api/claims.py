@@ -18,7 +18,7 @@ from veil.manifest.steering import goes_by_claims
 from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import new_claim
 from veil.objects.metadata.notes import notes_of
-from veil.objects.overtaking import despite_others
+from veil.objects.overtaking import retry_if_overtaken
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 
@@ -53,7 +53,7 @@ async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWri
         return await writer.apply(wanted.with_notes(notes), live)
 
     try:
-        written = await despite_others(write)
+        written = await retry_if_overtaken(write)
     except VeilError as error:
         return error.message
     shown = store.find(*key)

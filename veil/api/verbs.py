@@ -61,9 +61,9 @@ from veil.manifest.validation import secret_reach
 from veil.manifest.values.located import as_is
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
-from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of, is_waiting, of_programs
-from veil.objects.metadata.notes import ObjectNotes, following
-from veil.objects.overtaking import despite_others
+from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, client_finalizers, finalizers_of, is_waiting
+from veil.objects.metadata.notes import ObjectNotes, with_pod_notes
+from veil.objects.overtaking import retry_if_overtaken
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
 from veil.wire.compatibility import POD_RULES
@@ -242,7 +242,7 @@ class Verbs:
 
     async def update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         """Replaces the object; with a status subresource only its status."""
-        return await despite_others(partial(self._update, caller, target, body, options))
+        return await retry_if_overtaken(partial(self._update, caller, target, body, options))
 
     async def _update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         live, options = self._live(caller, target), replace(options, compares=_compares(body))
@@ -252,7 +252,7 @@ class Verbs:
 
     async def patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
         """Changes the object by a patch of media type ``form``; a server-side apply creates it when it is missing."""
-        return await despite_others(partial(self._patch, caller, target, form, change, options))
+        return await retry_if_overtaken(partial(self._patch, caller, target, form, change, options))
 
     async def _patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
         kind, options = target.kind, replace(options, compares=_compares(change))
@@ -315,7 +315,7 @@ class Verbs:
 
     async def delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         """Deletes the object, and returns it as it was. An object with finalizers stays until they are gone."""
-        return await despite_others(partial(self._delete, caller, target, options, preconditions))
+        return await retry_if_overtaken(partial(self._delete, caller, target, options, preconditions))
 
     async def _delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         kind, live = target.kind, self.deletable(caller, target, preconditions)
@@ -335,7 +335,7 @@ class Verbs:
             live = await self._writer.apply(Admitted.of(orphaned), live)
         cascade = ORPHAN if options.orphans else FOREGROUND if options.foreground else ""
         if kind.anchored and (waiting := await self._writer.defer(live, cascade, options.grace_s)) is not None:
-            if names := of_programs(finalizers_of(waiting)):
+            if names := client_finalizers(finalizers_of(waiting)):
                 remark(f"{target.name} stays until a client removes {', '.join(names)} from its metadata.finalizers")
             return waiting
         return await self._end(kind, live)
@@ -403,7 +403,7 @@ class Verbs:
         if version == own or target.kind != BARE_POD:
             return version == own
         if (instance := self.instance_of(target)) is not None:
-            return following(instance, live) == instance and version == instance["metadata"]["resourceVersion"]
+            return with_pod_notes(instance, live) == instance and version == instance["metadata"]["resourceVersion"]
         return is_waiting(live) and bool(_VERSION.fullmatch(version)) and int(own) < int(version) <= self._store.resource_version
 
     async def _cordon(self, caller: Caller, kind: Kind, live: Obj, new: Obj, options: Options) -> Written:
@@ -499,7 +499,7 @@ class Verbs:
             new = merged(await self._writer.annotate(live, notes, insists=insists), new, live, self._store)
         key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
         shown = self._store.find(*key)
-        warnings = await despite_others(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
+        warnings = await retry_if_overtaken(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
         if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
             new = merged(new, new, live, self._store)
         if live is not None and is_waiting(live) and not is_waiting(new):

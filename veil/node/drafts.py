@@ -8,7 +8,7 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.governance.unsigned import CallToMake, safe_batch
 from veil.errors import InvalidInput, NotFound, Unavailable
 from veil.mesh.ports import Mesh
-from veil.objects.agreed import images_shown
+from veil.objects.agreed import describe_images
 from veil.objects.assemble import API_VERSION
 from veil.store.projection import Projection
 from veil.types import Address, Obj
@@ -53,7 +53,7 @@ class PolicyDrafts:
             removed=[manifest_of(image) for image in change.refuse],
             every=change.every,
         )
-        spec = {"images": images_shown(wanted, restricted=bool(wanted.manifests))}
+        spec = {"images": describe_images(wanted, restricted=bool(wanted.manifests))}
         listed = encode(wanted)
         return spec, self._chain.encode("setImageRoot", wanted.root, sha256(listed)), listed
 

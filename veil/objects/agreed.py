@@ -31,18 +31,18 @@ def key_epoch(number: int, phase: str, content: KeyEpoch | None) -> Obj:
             "committee": [peer_id_text(PeerId(peer)) for peer in content.committee],
             "maxDecryptions": content.max_decryptions,
             "circuits": [
-                {"name": one.name, "profile": one.profile, "shape": one.shape, "candidates": one.candidates}
-                for one in content.circuits
+                {"name": circuit.name, "profile": circuit.profile, "shape": circuit.shape, "candidates": circuit.candidates}
+                for circuit in content.circuits
             ],
         }
     metadata = {"name": f"epoch-{number}"}
     return {"apiVersion": API_VERSION, "kind": "KeyEpoch", "metadata": metadata, "spec": spec, "status": {"phase": phase}}
 
 
-def images_shown(images: ImageList | None, *, restricted: bool) -> Obj:
+def describe_images(images: ImageList | None, *, restricted: bool) -> Obj:
     """Returns which images may run. ``images`` is None when the list is not here."""
-    shown: Obj = {"allowed": "Listed" if restricted else "Every"}
-    return shown | {"manifests": images.names} if restricted and images is not None else shown
+    description: Obj = {"allowed": "Listed" if restricted else "Every"}
+    return description | {"manifests": images.names} if restricted and images is not None else description
 
 
 def cluster_policy(policy: bytes, images: ImageList | None, root: Digest) -> Obj:
@@ -52,7 +52,7 @@ def cluster_policy(policy: bytes, images: ImageList | None, root: Digest) -> Obj
 
     Nodes whose ``status.policy`` is that of this object apply it.
     """
-    spec: Obj = {"images": images_shown(images, restricted=root != EVERY_IMAGE)}
+    spec: Obj = {"images": describe_images(images, restricted=root != EVERY_IMAGE)}
     with suppress(WireInvalid):
         spec |= shown(read_policy(policy))
     status = {"policy": agreed_digest(policy, root).hex()}

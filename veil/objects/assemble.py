@@ -1,8 +1,8 @@
 """Puts chain-held objects together from their parts, as the API shows them. Pure.
 
-What this node may not read (the exact resources away from the home nodes, the template of a confidential workload) is left
-out and named in an annotation, so that nobody takes a gap for a wish. A Workload's template generation is an annotation too:
-Kubernetes has no field for it.
+What this node may not read (the exact resources away from the home nodes, the template of a confidential workload) is left out
+and named in an annotation, so that clients do not mistake a withheld field for an empty one. A Workload's template generation is
+an annotation too: Kubernetes has no field for it.
 """
 
 import uuid
@@ -13,7 +13,7 @@ from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.steering import steered_status
 from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
-from veil.objects.canonical import plain_lists
+from veil.objects.canonical import without_list_defaults
 from veil.objects.metadata.finalizers import with_deletion
 from veil.objects.metadata.notes import OWN_ANNOTATIONS, SHOWN_NOTES, ObjectNotes, shown_digest, with_notes
 from veil.objects.split import join
@@ -25,10 +25,10 @@ from veil.wire.objects import Body, Envelope, Resources
 API_VERSION = "veil.dev/v1alpha1"
 
 
-def with_own_annotations(metadata: Obj, known: Obj) -> Obj:
-    """Returns ``metadata`` with the node's own annotations as they are in ``known``, the metadata of the object as it is."""
+def with_own_annotations(metadata: Obj, stored: Obj) -> Obj:
+    """Returns ``metadata`` with the node's own annotations taken from ``stored``, the stored object's metadata."""
     annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key not in OWN_ANNOTATIONS}
-    annotations |= {key: value for key, value in (known.get("annotations") or {}).items() if key in OWN_ANNOTATIONS}
+    annotations |= {key: value for key, value in (stored.get("annotations") or {}).items() if key in OWN_ANNOTATIONS}
     rest = {key: value for key, value in metadata.items() if key != "annotations"}
     return rest | ({"annotations": annotations} if annotations else {})
 
@@ -44,13 +44,16 @@ def assemble(
 ) -> Obj:
     """Returns the object of a projection's row.
 
-    ``template`` is the opened sealed one, ``record`` what was applied from a GitSource.
+    ``template`` is the opened sealed template, and ``record`` is what was applied from a GitSource.
 
-    What is None is not known here. ``envelope`` has the lists of its annex in it, and names an annex only while that is missing.
+    A part is None if this node does not know it. ``envelope`` has the lists of its annex in it, and names an annex only while
+    that is missing.
     """
-    spec = plain_lists(envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None)))
+    spec = without_list_defaults(
+        envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None))
+    )
     applied = record.spec if record else None
-    withheld = _withheld(envelope, spec, body, resources) + (["labels"] if envelope.annex else [])
+    withheld = _withheld_fields(envelope, spec, body, resources) + (["labels"] if envelope.annex else [])
     return with_spec(row, envelope, spec, live, withheld=withheld, record=applied, resources=resources)
 
 
@@ -106,14 +109,14 @@ def with_metadata(obj: Obj, row: ObjectRow, envelope: Envelope, notes: ObjectNot
     return {**obj, "metadata": metadata}
 
 
-def _withheld(envelope: Envelope, spec: Obj, body: Body | None, resources: Resources | None) -> list[str]:
+def _withheld_fields(envelope: Envelope, spec: Obj, body: Body | None, resources: Resources | None) -> list[str]:
     if envelope.kind in HOMES_KINDS:
         return [] if spec else ["spec"]
-    gaps = []
+    fields = []
     if envelope.kind == "Workload" and "template" not in spec:
-        gaps.append("template")
+        fields.append("template")
     if envelope.resources and resources is None:
-        gaps.append("resources")
+        fields.append("resources")
     if envelope.kind == "Workload" and envelope.body and body is None:
-        gaps.append("strategy")
-    return gaps
+        fields.append("strategy")
+    return fields

@@ -16,7 +16,7 @@ from veil.wire.objects import Envelope
 
 @dataclass(frozen=True, slots=True)
 class Admitted:
-    """Holds what a write needs of a valid object: taken apart once, and put together again once."""
+    """Holds a valid object for a write: its parts, and its spec in canonical form."""
 
     parts: ObjectParts
     spec: Obj
@@ -27,30 +27,30 @@ class Admitted:
         """Takes ``obj``, which must be valid, apart for a write."""
         parts = split(obj)
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
-        return cls(parts, plain_lists(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
+        return cls(parts, without_list_defaults(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
 
     def with_notes(self, notes: ObjectNotes | None) -> "Admitted":
         """Returns the same write with new notes."""
         return Admitted(replace(self.parts, notes=notes), self.spec)
 
 
-def plain_lists(kind: str, spec: Obj) -> Obj:
-    """Returns ``spec`` without what items of lists would have by default."""
-    shown: Obj = _plain(spec, schema(kind)["properties"].get("spec", {}), inside=False)
-    return shown
+def without_list_defaults(kind: str, spec: Obj) -> Obj:
+    """Returns ``spec`` without the fields of list items that have their default value."""
+    stripped: Obj = _strip_defaults(spec, schema(kind)["properties"].get("spec", {}), in_list=False)
+    return stripped
 
 
-def _plain(value: Any, part: Schema, *, inside: bool) -> Any:
+def _strip_defaults(value: Any, value_schema: Schema, *, in_list: bool) -> Any:
     if isinstance(value, list):
-        return [_plain(item, part.get("items", {}), inside=True) for item in value]
+        return [_strip_defaults(item, value_schema.get("items", {}), in_list=True) for item in value]
     if not isinstance(value, dict):
         return value
-    known = part.get("properties", {})
+    properties = value_schema.get("properties", {})
     kept = {}
-    for key, sub in value.items():
-        below = known.get(key, {})
-        if not (inside and "default" in below and below["default"] == sub):
-            kept[key] = _plain(sub, below, inside=inside)
+    for key, child in value.items():
+        child_schema = properties.get(key, {})
+        if not (in_list and "default" in child_schema and child_schema["default"] == child):
+            kept[key] = _strip_defaults(child, child_schema, in_list=in_list)
     return kept
 
 

@@ -21,8 +21,8 @@ FETCH_TIMEOUT_S = 5.0
 CACHE_MAX = 4096
 
 
-class _Named(NamedTuple):
-    """Names a sealed part as one object has it in one life of its namespace."""
+class _PartId(NamedTuple):
+    """Identifies a sealed part of one object. ``life`` distinguishes namespaces that had the same name at different times."""
 
     object_id: ObjectId
     life: bytes
@@ -32,8 +32,8 @@ class _Named(NamedTuple):
 class Contents:
     """Fetches bodies and sealed parts, verified by digest; opened parts are kept in memory only.
 
-    It asks the namespace's home nodes first, and fetches a sealed part only where it may open it.
-    What it has opened or was lent counts only for that life of the namespace.
+    It asks the namespace's home nodes first, and fetches a sealed part only where it may open it. Opened parts and lent keys
+    become invalid when their namespace is deleted and created again.
     """
 
     def __init__(self, mesh: Mesh, identity: Identity, projection: Projection) -> None:
@@ -41,8 +41,8 @@ class Contents:
         self._identity = identity
         self._projection = projection
         self._bodies: dict[Digest, Body] = {}
-        self._parts: dict[_Named, bytes] = {}
-        self._keys: dict[_Named, Secret | None] = {}
+        self._parts: dict[_PartId, bytes] = {}
+        self._keys: dict[_PartId, Secret | None] = {}
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
         self.lendings = 0
         """How often :meth:`lend` changed what can be opened."""
@@ -58,15 +58,15 @@ class Contents:
         return self._bodies[digest]
 
     async def annex(self, envelope: Envelope) -> Annex | None:
-        """Returns what :func:`fetch_annex` does."""
+        """Returns the envelope's annex; None if it names none. Raises MeshUnavailable, Untrusted."""
         return await fetch_annex(self._mesh, envelope, self._homes(envelope))
 
     async def resources(self, envelope: Envelope) -> Resources | None:
         """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
         if envelope.kind == "GitSource":
             return None
-        opened = await self._opened(envelope, Digest(envelope.resources))
-        return None if opened is None else decode(opened, Resources)
+        plaintext = await self._open(envelope, Digest(envelope.resources))
+        return None if plaintext is None else decode(plaintext, Resources)
 
     async def record(self, envelope: Envelope) -> Body | None:
         """Returns what was applied from a GitSource, where this node may read it; None elsewhere.
@@ -75,34 +75,37 @@ class Contents:
         """
         if envelope.kind != "GitSource":
             return None
-        opened = await self._opened(envelope, Digest(envelope.resources))
-        return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
+        plaintext = await self._open(envelope, Digest(envelope.resources))
+        return None if plaintext is None else decode(plaintext, Body, max_bytes=BODY_MAX_BYTES)
 
     async def template(self, envelope: Envelope) -> Body | None:
         """Returns a confidential template or a GitSource's spec, where this node may read it; None elsewhere.
 
         Raises MeshUnavailable, Untrusted.
         """
-        opened = await self._opened(envelope, Digest(envelope.template))
-        return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
+        plaintext = await self._open(envelope, Digest(envelope.template))
+        return None if plaintext is None else decode(plaintext, Body, max_bytes=BODY_MAX_BYTES)
 
     async def notes(self, envelope: Envelope) -> ObjectNotes | None:
         """Returns an object's notes, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
         digest = Digest(envelope.steering.notes)
         if not digest or (key := await self.key(envelope, digest)) is None:
             return None
-        body = decode(open_part(await self._sealed(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
+        body = decode(open_part(await self._fetch_sealed(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
         try:
             return msgspec.convert(body.spec, ObjectNotes)
         except msgspec.ValidationError as error:
             raise Untrusted(f"the metadata of {envelope.kind} {envelope.name} is malformed: {error}") from error
 
-    async def left_behind(self, deleted: DeletedRow) -> Body | None:
-        """Returns what :meth:`template` does, also of an object that the same owner deleted in the namespace's life before."""
+    async def deleted_template(self, deleted: DeletedRow) -> Body | None:
+        """Returns the sealed spec of a deleted object; None if this node cannot open it.
+
+        It also works after the same owner has deleted the namespace and created it again.
+        """
         envelope, life = read_envelope(deleted.envelope), self._projection.life(deleted.object_id)
         if not deleted.namespace_owner or life.before is None:
             return await self.template(envelope)
-        part = await self._sealed(envelope, Digest(envelope.template))
+        part = await self._fetch_sealed(envelope, Digest(envelope.template))
         try:
             return decode(open_part(part, home_key(part, self._identity, life.before)), Body, max_bytes=BODY_MAX_BYTES)
         except (Forbidden, Untrusted):
@@ -110,36 +113,38 @@ class Contents:
 
     async def key(self, envelope: Envelope, digest: Digest) -> Secret | None:
         """Returns the key to an object's sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
-        named = self._named(envelope, digest)
-        if named not in self._keys:
+        part_id = self._part_id(envelope, digest)
+        if part_id not in self._keys:
             if not self.may_be_home(envelope) and not await self._mesh.has(digest):
                 return None
-            part = await self._sealed(envelope, digest)
+            part = await self._fetch_sealed(envelope, digest)
             try:
-                self._keys[named] = home_key(part, self._identity, named.life)
+                self._keys[part_id] = home_key(part, self._identity, part_id.life)
             except Forbidden:
-                self._keys[named] = None
+                self._keys[part_id] = None
             _bound(self._keys)
-        return self._keys[named] or (self._lent_key(named) if self.may_be_home(envelope) else None)
+        return self._keys[part_id] or (self._lent_key(part_id) if self.may_be_home(envelope) else None)
 
     async def adopt(self, envelope: Envelope, digest: Digest, key: Secret) -> None:
-        """Opens a part with the ``key`` of another home node. Raises MeshUnavailable, and Untrusted if it is false."""
-        life = self._named(envelope, digest).life
-        open_part(await self._sealed(envelope, digest), key)
+        """Checks and keeps the ``key`` that another home node gave. Raises MeshUnavailable, and Untrusted for a wrong key."""
+        life = self._part_id(envelope, digest).life
+        open_part(await self._fetch_sealed(envelope, digest), key)
         self.lend({digest: key}, life=life, instead_of=())
 
     async def template_by(self, envelope: Envelope, key: Secret) -> Body:
-        """Opens a sealed spec for the caller alone. Raises MeshUnavailable, and Untrusted for a false key."""
-        return decode(open_part(await self._sealed(envelope, Digest(envelope.template)), key), Body, max_bytes=BODY_MAX_BYTES)
+        """Opens a sealed spec with ``key``, and caches neither. Raises MeshUnavailable, and Untrusted for a wrong key."""
+        return decode(
+            open_part(await self._fetch_sealed(envelope, Digest(envelope.template)), key), Body, max_bytes=BODY_MAX_BYTES
+        )
 
     async def readers(self, envelope: Envelope, digest: Digest) -> frozenset[PeerId]:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
-        return frozenset(PeerId(home) for home, _ in (await self._sealed(envelope, digest)).homes)
+        return frozenset(PeerId(home) for home, _ in (await self._fetch_sealed(envelope, digest)).homes)
 
     def lend(self, keys: Mapping[Digest, Secret], *, life: bytes, instead_of: Iterable[Digest]) -> None:
-        """Opens these sealed parts with ``keys``, which home nodes gave away in ``life``, and no longer ``instead_of``."""
+        """Adds the ``keys`` that home nodes gave in this ``life`` of a namespace, and drops those of ``instead_of``."""
         changed = {*instead_of, *keys}
-        self._parts = {named: opened for named, opened in self._parts.items() if named.digest not in changed}
+        self._parts = {part_id: plaintext for part_id, plaintext in self._parts.items() if part_id.digest not in changed}
         self._lent = {digest: lent for digest, lent in self._lent.items() if digest not in changed}
         self._lent |= {digest: (life, key) for digest, key in keys.items()}
         self.lendings += 1
@@ -147,7 +152,7 @@ class Contents:
     def lent_count(self, envelope: Envelope) -> int:
         """Returns to how many of the envelope's sealed parts a home node has lent this node the key."""
         parts = (envelope.resources, envelope.template)
-        return sum(self._lent_key(self._named(envelope, Digest(digest))) is not None for digest in parts)
+        return sum(self._lent_key(self._part_id(envelope, Digest(digest))) is not None for digest in parts)
 
     def may_be_home(self, envelope: Envelope) -> bool:
         """True on a home node of the object's namespace, and on every node while the registry names none."""
@@ -157,26 +162,26 @@ class Contents:
     def _homes(self, envelope: Envelope) -> tuple[PeerId, ...]:
         return self._projection.namespace(namespace_of(envelope.object_id)).homes
 
-    def _named(self, envelope: Envelope, digest: Digest) -> _Named:
-        return _Named(envelope.object_id, self._projection.life(envelope.object_id).name, digest)
+    def _part_id(self, envelope: Envelope, digest: Digest) -> _PartId:
+        return _PartId(envelope.object_id, self._projection.life(envelope.object_id).name, digest)
 
-    def _lent_key(self, named: _Named) -> Secret | None:
-        life, key = self._lent.get(named.digest, (None, None))
-        return key if life == named.life else None
+    def _lent_key(self, part_id: _PartId) -> Secret | None:
+        life, key = self._lent.get(part_id.digest, (None, None))
+        return key if life == part_id.life else None
 
-    async def _opened(self, envelope: Envelope, digest: Digest) -> bytes | None:
+    async def _open(self, envelope: Envelope, digest: Digest) -> bytes | None:
         if not digest:
             return None
-        named = self._named(envelope, digest)
-        if named not in self._parts:
-            key = self._lent_key(named) or await self.key(envelope, digest)
+        part_id = self._part_id(envelope, digest)
+        if part_id not in self._parts:
+            key = self._lent_key(part_id) or await self.key(envelope, digest)
             if key is None:
                 return None
-            self._parts[named] = open_part(await self._sealed(envelope, digest), key)
+            self._parts[part_id] = open_part(await self._fetch_sealed(envelope, digest), key)
             _bound(self._parts)
-        return self._parts[named]
+        return self._parts[part_id]
 
-    async def _sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
+    async def _fetch_sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
         return part_of(await _fetch(self._mesh, digest, self._homes(envelope)), envelope.object_id)
 
 

@@ -1,7 +1,6 @@
 """Puts contents on other members before a transaction names them, so that a lost node does not take them with it.
 
-This node remembers which members took a copy, because a content that too few took when they were away is to be completed when
-they return.
+This node remembers which members accepted a copy, so that it can add missing copies when absent members return.
 """
 
 import asyncio
@@ -20,7 +19,7 @@ COPIES = 2
 """How many other members keep a content; all of them where there are fewer."""
 
 TRIED_FOR_S = 20.0
-"""How long a content is offered when no other member takes it: members that are busy, or begin anew, take it a little later."""
+"""How long the node retries while no member accepts a content. A busy or restarting member accepts it a little later."""
 
 PAUSE_MAX_S = 2.0
 """The longest pause between two attempts to hand a content out."""
@@ -43,12 +42,12 @@ class Copies:
         mesh.serve(KEPT_PROTOCOL, self._serve)
 
     def receivers(self, homes: Collection[PeerId]) -> list[PeerId]:
-        """Returns the other members alive, home nodes first, the rest in random order; if none surely is, those that may be.
+        """Returns the other living members: home nodes first, the rest in random order.
 
-        A busy member, and each one for a moment after this node's mesh has begun, is suspected. Raises MeshUnavailable when
-        there are others and all of them are dead. Empty: the cluster has one node.
+        If none is alive, it returns the suspected ones: SWIM suspects busy members, and all members just after this node's mesh
+        starts. The list is empty in a cluster of one node. Raises MeshUnavailable if all other members are dead.
         """
-        states = self._others()
+        states = self._peer_states()
         alive = [peer for peer, state in states.items() if state is PeerState.ALIVE]
         alive = alive or [peer for peer, state in states.items() if state is PeerState.SUSPECT]
         if states and not alive:
@@ -56,7 +55,7 @@ class Copies:
                 f"none of the {len(states)} other members is alive to keep a copy, so nothing was sent",
                 hint="check this node's network, then apply again",
             )
-        return self._in_order(alive, homes)
+        return self._homes_first(alive, homes)
 
     async def keep(self, contents: Sequence[bytes], homes: Collection[PeerId]) -> list[Digest]:
         """Keeps ``contents`` here, on COPIES other members (if there are so many) and on every home node that is reached.
@@ -81,44 +80,46 @@ class Copies:
         """Makes one attempt to hand the contents out. Raises MeshUnavailable."""
         others = self.receivers(homes)
         wanted = max(min(COPIES, len(others)), sum(peer in homes for peer in others))
-        taken, failures = await self._spread(digests, others, wanted)
-        if others and not taken:
-            said = f"no other member accepted a copy: {failures[0].message}"
+        accepted, failures = await self._spread(digests, others, wanted)
+        if others and not accepted:
+            message = f"no other member accepted a copy: {failures[0].message}"
             if all(isinstance(failure, CopyRefused) for failure in failures):
-                raise CopyRefused(said, hint="free disk on the other members, or raise VEIL_MESH_PEER_DISK_MIB there")
-            raise MeshUnavailable(said, hint="check this node's network, then apply again") from failures[0]
+                raise CopyRefused(message, hint="free disk on the other members, or raise VEIL_MESH_PEER_DISK_MIB there")
+            raise MeshUnavailable(message, hint="check this node's network, then apply again") from failures[0]
 
-    async def learn(self, digests: Collection[Digest]) -> None:
-        """Asks others which of ``digests`` they keep, if too few are known to: a node that has just started knows of none."""
-        states = self._others()
+    async def find_holders(self, digests: Collection[Digest]) -> None:
+        """Asks members which of ``digests`` they keep, where too few copies are known. After a restart none are known."""
+        states = self._peer_states()
         living = [peer for peer, state in states.items() if state is PeerState.ALIVE]
         enough, alive = min(COPIES, len(states)), set(living)
         unsure = [digest for digest in digests if len(self._holders.get(digest, set()) & alive) < enough]
-        asked = self._in_order(living, ())[:ASKED_MAX]
+        peers = self._homes_first(living, ())[:ASKED_MAX]
         for first in range(0, len(unsure), KEPT_MAX):
             question = encode(KeptContents(digests=tuple(unsure[first : first + KEPT_MAX])))
-            await asyncio.gather(*(self._ask(peer, question) for peer in asked))
+            await asyncio.gather(*(self._ask(peer, question) for peer in peers))
 
     async def _ask(self, peer: PeerId, question: bytes) -> None:
         try:
             answer = decode(await self._mesh.request(peer, KEPT_PROTOCOL, question), KeptContents)
         except (Unavailable, Untrusted):
-            return  # an older version does not know the question: it is pushed what it may have
+            return  # an older version lacks this protocol, so it may be sent a content that it has
         for digest in answer.digests:
             self._holders.setdefault(Digest(digest), set()).add(peer)
 
     async def _serve(self, _: PeerId, payload: bytes) -> bytes:
-        asked = decode(payload, KeptContents).digests
-        return encode(KeptContents(digests=tuple([digest for digest in asked if await self._mesh.has(Digest(digest))])))
+        digests = decode(payload, KeptContents).digests
+        return encode(KeptContents(digests=tuple([digest for digest in digests if await self._mesh.has(Digest(digest))])))
 
-    def lacking(self, digests: Collection[Digest]) -> set[Digest]:
-        """Returns those of ``digests`` for which :meth:`complete` has something to do."""
-        living, enough = self._living()
-        return {one for one in digests if one not in self._here or len(self._holders.get(one, set()) & living) < enough}
+    def under_replicated(self, digests: Collection[Digest]) -> set[Digest]:
+        """Returns the digests whose content has too few copies, or is not known to be on this node."""
+        living, enough = self._peers_and_target()
+        return {
+            digest for digest in digests if digest not in self._here or len(self._holders.get(digest, set()) & living) < enough
+        }
 
-    def _living(self) -> tuple[set[PeerId], int]:
+    def _peers_and_target(self) -> tuple[set[PeerId], int]:
         """Returns the other members that are not dead, and how many are to keep a content."""
-        states = self._others()
+        states = self._peer_states()
         return {peer for peer, state in states.items() if state in (PeerState.ALIVE, PeerState.SUSPECT)}, min(COPIES, len(states))
 
     async def complete(self, digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
@@ -126,30 +127,30 @@ class Copies:
 
         Members that are dead keep none. What this node lacks itself is fetched first.
         """
-        living, enough = self._living()
-        complete = True
+        living, enough = self._peers_and_target()
+        is_complete = True
         for digest in digests:
             missing = enough - len(self._holders.get(digest, set()) & living)
             if missing <= 0 and digest in self._here:
                 continue
-            if await self._is_here(digest) and missing > 0:
-                free = [peer for peer in self._in_order(living, homes) if peer not in self._holders.get(digest, ())]
-                missing -= (await self._spread([digest], free, missing))[0]
-            complete = complete and missing <= 0
-        return complete
+            if await self._ensure_local(digest) and missing > 0:
+                candidates = [peer for peer in self._homes_first(living, homes) if peer not in self._holders.get(digest, ())]
+                missing -= (await self._spread([digest], candidates, missing))[0]
+            is_complete = is_complete and missing <= 0
+        return is_complete
 
     def forget(self, but: Collection[Digest]) -> None:
-        """Forgets all contents except ``but``: they are not asked for any more."""
+        """Forgets the holders of all contents except ``but``."""
         self._holders = {digest: holders for digest, holders in self._holders.items() if digest in but}
         self._here.intersection_update(but)
 
-    def _others(self) -> dict[PeerId, PeerState]:
+    def _peer_states(self) -> dict[PeerId, PeerState]:
         return {member.peer: member.state for member in self._mesh.members() if member.peer != self._mesh.peer_id}
 
-    def _in_order(self, peers: Collection[PeerId], homes: Collection[PeerId]) -> list[PeerId]:
+    def _homes_first(self, peers: Collection[PeerId], homes: Collection[PeerId]) -> list[PeerId]:
         return sorted(peers, key=lambda peer: (peer not in homes, self._random.bytes(8)))
 
-    async def _is_here(self, digest: Digest) -> bool:
+    async def _ensure_local(self, digest: Digest) -> bool:
         if not await self._mesh.has(digest):
             try:
                 await self._mesh.get(digest)
@@ -160,13 +161,13 @@ class Copies:
 
     async def _spread(self, digests: Sequence[Digest], peers: Sequence[PeerId], wanted: int) -> tuple[int, list[Unavailable]]:
         """Pushes to the first ``wanted`` of ``peers`` that take all of it; returns how many did, and why others failed."""
-        waiting, taken, failures = list(peers), 0, []
-        while waiting and taken < wanted:
-            batch, waiting = waiting[: wanted - taken], waiting[wanted - taken :]
+        waiting, accepted, failures = list(peers), 0, []
+        while waiting and accepted < wanted:
+            batch, waiting = waiting[: wanted - accepted], waiting[wanted - accepted :]
             for failure in await asyncio.gather(*(self._push(digests, peer) for peer in batch)):
-                taken += failure is None
+                accepted += failure is None
                 failures += [failure] if failure else []
-        return taken, failures
+        return accepted, failures
 
     async def _push(self, digests: Sequence[Digest], peer: PeerId) -> Unavailable | None:
         try:

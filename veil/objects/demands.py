@@ -1,8 +1,8 @@
 """A Demand object holds the encrypted figures of a workload for one key epoch, anchored beside it and outside its generation.
 
-A demand that is missing (a transaction that failed after the workload's, an epoch that came later) is made by a home node,
-which can read the figures: :meth:`Demands.complete`, level-triggered. For a later epoch it also names the workload's sealed
-parts, shared anew to that epoch's committee: the workload's own generation stays as it is.
+A demand that is missing (a transaction that failed after the workload's, an epoch that came later) is made by a home node, which
+can read the figures: :meth:`Demands.complete`, level-triggered. For a later epoch it also names the workload's sealed parts,
+shared again to that epoch's committee: the workload's own generation stays as it is.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
-from veil.objects.resharing import SealedParts, by_home, by_winner
+from veil.objects.resharing import SealedParts, reseal_as_winner, reshare_as_home
 from veil.objects.sealing import EpochKeys
 from veil.store.envelopes import demand_in, envelope_of
 from veil.store.journal import Binding
@@ -36,10 +36,10 @@ log = logging.getLogger(__name__)
 TRIES = 4
 BACKOFF_MAX_S = 1.0
 AT_ONCE = 16
-"""How many demands are made at a time: parts that no member has hold up no more workloads than these."""
+"""How many demands are made at a time. Parts that no member has can delay at most this many workloads."""
 
-COMPANY_S = 1.0
-"""How long a demand that is made waits for the next one, to share its transaction."""
+BATCH_WAIT_S = 1.0
+"""How long a finished demand waits for the next one, so that they share a transaction."""
 
 DEMAND, WORKLOAD = KINDS["Demand"], KINDS["Workload"]
 
@@ -63,19 +63,19 @@ class Demands:
         self._projection = projection
         self._copies = copies
         self._acting = acting
-        self._left_over: set[tuple[ObjectId, Generation]] = set()
-        """The demands without an object that the last look found."""
+        self._orphans: set[tuple[ObjectId, Generation]] = set()
+        """The demands that had no workload at the last sweep."""
 
-    def anchored(self, of: ObjectId, epoch: Epoch) -> DemandEnvelope | None:
-        """Returns what the chain holds for ``epoch``."""
-        return demand_in(self._projection.object(DEMAND, demand_id(of, epoch)))
+    def find(self, workload_id: ObjectId, epoch: Epoch) -> DemandEnvelope | None:
+        """Returns the workload's demand for ``epoch``, if the chain has one."""
+        return demand_in(self._projection.object(DEMAND, demand_id(workload_id, epoch)))
 
     async def anchor(self, envelope: DemandEnvelope, *, replace: bool = True) -> None:
-        """Makes the chain's demand this one; unless ``replace``, only while the chain has none of the same resources.
+        """Writes the demand to the chain. Without ``replace``, an existing demand for the same resources stays.
 
-        Raises Conflict when another one keeps taking its place, Unavailable.
+        Raises Unavailable, and Conflict if other writers win every try.
         """
-        where = demand_id(ObjectId(envelope.object_id), envelope.epoch)
+        row_id = demand_id(ObjectId(envelope.object_id), envelope.epoch)
         data = encode_envelope(envelope)
         async for attempt in AsyncRetrying(
             stop=stop_after_attempt(TRIES),
@@ -84,50 +84,49 @@ class Demands:
             reraise=True,
         ):
             with attempt:
-                row = self._projection.object(DEMAND, where)
-                stands = (found := demand_in(row)) is not None and found.resources == envelope.resources
-                if row is None or (row.envelope != data and (replace or not stands)):
-                    await self._objects.apply_object(DEMAND, where, row.generation if row else Generation(0), data)
+                row = self._projection.object(DEMAND, row_id)
+                is_current = (existing := demand_in(row)) is not None and existing.resources == envelope.resources
+                if row is None or (row.envelope != data and (replace or not is_current)):
+                    await self._objects.apply_object(DEMAND, row_id, row.generation if row else Generation(0), data)
 
     async def create(self, envelope: DemandEnvelope) -> Generation:
-        """Sends the demand of an object that is on its way itself, once; returns its generation, for :meth:`take_back`.
+        """Sends the demand of a workload that is being created, without retries. Returns its generation, for :meth:`take_back`.
 
-        Raises Refused (also when there is any other, which may belong to a faster node), Unavailable: then it is a matter
-        of :meth:`anchor`, once the object is there.
+        Raises Unavailable, and Refused, also if a faster node has written a demand. The caller then uses :meth:`anchor` once the
+        workload exists.
         """
-        where = demand_id(ObjectId(envelope.object_id), envelope.epoch)
-        return await self._objects.apply_object(DEMAND, where, Generation(0), encode_envelope(envelope))
+        row_id = demand_id(ObjectId(envelope.object_id), envelope.epoch)
+        return await self._objects.apply_object(DEMAND, row_id, Generation(0), encode_envelope(envelope))
 
     async def take_back(self, envelope: DemandEnvelope, generation: Generation) -> None:
-        """Removes what :meth:`create` made, unless another one has taken its place. What stays is swept later."""
-        where = demand_id(ObjectId(envelope.object_id), envelope.epoch)
+        """Deletes the demand that :meth:`create` wrote, unless it was replaced. After a failure, :meth:`sweep` deletes it."""
+        row_id = demand_id(ObjectId(envelope.object_id), envelope.epoch)
         try:
-            await self._objects.delete_object(DEMAND, where, generation)
+            await self._objects.delete_object(DEMAND, row_id, generation)
         except (Refused, Unavailable) as error:
             log.info("the demand of the refused object %s stays on the chain: %s", envelope.object_id.hex(), error.message)
 
-    async def remove(self, of: ObjectId) -> None:
+    async def remove(self, workload_id: ObjectId) -> None:
         """Removes the demands of a deleted workload. One that cannot be removed stays, is of no use and is logged."""
         for epoch in self._projection.epochs():
-            where = demand_id(of, epoch.epoch)
-            row = self._projection.object(DEMAND, where)
+            row_id = demand_id(workload_id, epoch.epoch)
+            row = self._projection.object(DEMAND, row_id)
             if row is None:
                 continue
             try:
-                await self._objects.delete_object(DEMAND, where, row.generation)
+                await self._objects.delete_object(DEMAND, row_id, row.generation)
             except (Refused, Unavailable) as error:
-                log.warning("the demand of %s stays on the chain: %s", of.hex(), error.message)
+                log.warning("the demand of %s stays on the chain: %s", workload_id.hex(), error.message)
 
     async def sweep(self) -> int:
         """Removes demands whose object is not there, and returns how many.
 
-        The object was refused or deleted, and the node that sent both transactions ended in between.
-
-        Otherwise their namespace could never be deleted. One counts as left over when two looks in a row find it so, and is
-        removed by the namespace's acting home node.
+        A demand is orphaned when its workload was refused or deleted, and the writing node stopped between the two transactions.
+        It would block the deletion of its namespace. The acting home node removes a demand that two sweeps in a row find
+        orphaned.
         """
-        rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_left_over(row)]
-        before, self._left_over = self._left_over, {(row.object_id, row.generation) for row in rows}
+        rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_orphan(row)]
+        before, self._orphans = self._orphans, {(row.object_id, row.generation) for row in rows}
         swept = 0
         for row in rows:
             if (row.object_id, row.generation) in before:
@@ -140,115 +139,121 @@ class Demands:
                     )
         return swept
 
-    def _is_left_over(self, row: ObjectRow) -> bool:
+    def _is_orphan(self, row: ObjectRow) -> bool:
         """True if the row is the demand of no workload, and this node acts for its namespace."""
         if (demand := demand_in(row)) is None:
             return False
-        of = ObjectId(demand.object_id)
+        workload_id = ObjectId(demand.object_id)
         return (
-            self._projection.object(WORKLOAD, of) is None
+            self._projection.object(WORKLOAD, workload_id) is None
             and self._acting.of(namespace_of(row.object_id)) == self._identity.peer_id
         )
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
         """Makes the demands that ``epochs`` (the active and the next) lack, where this node acts; returns how many.
 
-        The acting home node makes them. With no home node alive, the node that runs a replica (``held``) does, if its
-        operator may write in the namespace. What cannot be made for one workload keeps no other one from being completed.
+        The acting home node makes them. With no home node alive, the node that runs a replica (``held``) does, if its operator
+        may write in the namespace. A failure for one workload does not stop the others.
         """
         await self.sweep()
-        running = {(one.object_id, one.generation): one for one in held if one.state == "bound" and one.template}
-        wanted = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has(row, keys)]
-        at_once, made = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_Made | None]()  # noqa: TID251 - only this call fills it
+        running = {
+            (binding.object_id, binding.generation): binding for binding in held if binding.state == "bound" and binding.template
+        }
+        missing = [
+            (row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has_demand(row, keys)
+        ]
+        slots, finished = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_NewDemand | None]()  # noqa: TID251 - only this call fills it
 
         async def make(row: ObjectRow, keys: EpochKeys) -> None:
-            found = None
+            demand = None
             try:
-                async with at_once:
-                    found = await self._make(row, keys, running.get((row.object_id, row.template_generation)))
+                async with slots:
+                    demand = await self._make(row, keys, running.get((row.object_id, row.template_generation)))
             except VeilError as error:
                 _log_missing(row.object_id, keys.epoch, error)
             finally:
-                made.put_nowait(found)
+                finished.put_nowait(demand)
 
         async with asyncio.TaskGroup() as group:
-            for row, keys in wanted:
+            for row, keys in missing:
                 group.create_task(make(row, keys))
-            return await self._anchor_together(made, len(wanted), group)
+            return await self._anchor_together(finished, len(missing), group)
 
-    def _has(self, row: ObjectRow, keys: EpochKeys) -> bool:
+    def _has_demand(self, row: ObjectRow, keys: EpochKeys) -> bool:
         """True if the chain has the demand of the workload's present resources."""
-        envelope, found = envelope_of(row), self.anchored(row.object_id, keys.epoch)
-        return envelope is not None and found is not None and found.resources == envelope.resources
+        envelope, existing = envelope_of(row), self.find(row.object_id, keys.epoch)
+        return envelope is not None and existing is not None and existing.resources == envelope.resources
 
-    async def _anchor_together(self, made: "asyncio.Queue[_Made | None]", left: int, group: asyncio.TaskGroup) -> int:
+    async def _anchor_together(
+        self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup
+    ) -> int:
         """Anchors demands as they are made, and returns how many.
 
-        What is sent in one moment shares a transaction, so demands wait for those that are nearly made.
+        Demands that are sent together share a transaction, so each waits up to BATCH_WAIT_S for the next.
         """
-        anchoring, ready = [], list[_Made]()
-        while left:
+        tasks, ready = [], list[_NewDemand]()
+        while remaining:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(COMPANY_S if ready else None):
-                    found = await made.get()
-                left -= 1
-                ready += [found] if found is not None else []
-                if left and len(ready) < OBJECTS_MAX:
+                async with asyncio.timeout(BATCH_WAIT_S if ready else None):
+                    demand = await finished.get()
+                remaining -= 1
+                ready += [demand] if demand is not None else []
+                if remaining and len(ready) < OBJECTS_MAX:
                     continue
-            anchoring += [group.create_task(self._anchor_made(one)) for one in ready]
+            tasks += [group.create_task(self._try_anchor(new)) for new in ready]
             ready = []
-        return sum([await one for one in anchoring])
+        return sum([await task for task in tasks])
 
-    async def _anchor_made(self, made: "_Made") -> bool:
+    async def _try_anchor(self, new: "_NewDemand") -> bool:
         try:
-            await self.anchor(made.demand, replace=made.replaces)
+            await self.anchor(new.demand, replace=new.replaces)
         except VeilError as error:
-            _log_missing(ObjectId(made.demand.object_id), Epoch(made.demand.epoch), error)
+            _log_missing(ObjectId(new.demand.object_id), Epoch(new.demand.epoch), error)
             return False
         return True
 
-    async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_Made | None":
+    async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_NewDemand | None":
         """Makes one demand; returns None where nothing is missing, or another node acts."""
         envelope = decode(row.envelope, Envelope)
-        found = self.anchored(row.object_id, keys.epoch)
-        if row.deleting or not envelope.resources or (found is not None and found.resources == envelope.resources):
+        existing = self.find(row.object_id, keys.epoch)
+        if row.deleting or not envelope.resources or (existing is not None and existing.resources == envelope.resources):
             return None
         parts = SealedParts(
             object_id=row.object_id,
             envelope=envelope,
-            resources=await self._part(envelope, envelope.resources),
-            template=await self._part(envelope, envelope.template) if envelope.template else None,
+            resources=await self._fetch_part(envelope, envelope.resources),
+            template=await self._fetch_part(envelope, envelope.template) if envelope.template else None,
             life=self._projection.life(row.object_id).name,
         )
         acting = self._acting.among(parts.homes)
         if acting == self._identity.peer_id:
-            made = await by_home(parts, keys, self._identity)
+            reshared = await reshare_as_home(parts, keys, self._identity)
         elif acting is None and binding is not None:
-            made = await by_winner(parts, keys, binding)
+            reshared = await reseal_as_winner(parts, keys, binding)
         else:
             return None
-        await self._copies.keep(made.contents, parts.homes)
+        await self._copies.keep(reshared.contents, parts.homes)
         demand = DemandEnvelope(
             object_id=row.object_id,
             epoch=keys.epoch,
             resources=envelope.resources,
-            demand=sha256(made.demand),
-            shared_resources=made.digest_of("resources"),
-            shared_template=made.digest_of("template"),
+            demand=sha256(reshared.demand),
+            shared_resources=reshared.digest_of("resources"),
+            shared_template=reshared.digest_of("template"),
         )
-        return _Made(demand, replaces=acting is not None)
+        return _NewDemand(demand, replaces=acting is not None)
 
-    async def _part(self, envelope: Envelope, digest: bytes) -> SealedPart:
+    async def _fetch_part(self, envelope: Envelope, digest: bytes) -> SealedPart:
         return part_of(await self._mesh.get(Digest(digest)), envelope.object_id)
 
 
 @dataclass(frozen=True, slots=True)
-class _Made:
-    """Holds a new demand; with ``replaces`` it also replaces what the chain has of the same resources."""
+class _NewDemand:
+    """Holds a new demand. With ``replaces``, it overwrites a demand for the same resources on the chain."""
 
     demand: DemandEnvelope
     replaces: bool
 
 
-def _log_missing(of: ObjectId, epoch: int, error: VeilError) -> None:
-    log.warning("no demand of %s for epoch %d: %s", of.hex()[:16], epoch, error.message)
+def _log_missing(workload_id: ObjectId, epoch: int, error: VeilError) -> None:
+    log.warning("no demand of %s for epoch %d: %s", workload_id.hex()[:16], epoch, error.message)

@@ -46,8 +46,8 @@ class Enveloping:
                 f"the labels of {parts.kind} {parts.name} are in a content that this node lacks: a change would lose them",
                 hint="try again when more members are back; if none has it, apply the object under a new name",
             )
-        is_news = live is None or (wanted.spec, parts.labels) != (live.get("spec"), live["metadata"].get("labels", {}))
-        if not is_news:
+        has_changed = live is None or (wanted.spec, parts.labels) != (live.get("spec"), live["metadata"].get("labels", {}))
+        if not has_changed:
             return
         metadata = {"name": parts.name, "namespace": parts.namespace, "labels": parts.labels}
         obj = {"kind": parts.kind, "metadata": metadata, "spec": wanted.spec}
@@ -80,7 +80,7 @@ class Enveloping:
         return sized if _fits(sized) else claim
 
     def _carries_once(self, envelope: Envelope) -> bool:
-        """Room is reserved for the record of the work's end, and ``once`` only borrows it."""
+        """True if the envelope may have ``once``. The record of the work's end has priority if only one of them fits."""
         is_known = compatibility.SINGLE_RUNS.is_in(least_version_in(self._projection.policy()))
         return is_known and (envelope.steering.ended is None or _fits(envelope))
 
@@ -96,7 +96,7 @@ class Enveloping:
             steering = replace(steering, once=False)
         if extensible and any(steering.places):
             peers = [row.peer for row in self._projection.nodes() if row.proven]
-            steering = replace(steering, places=tuple(_long(place, peers) for place in steering.places))
+            steering = replace(steering, places=tuple(_expand_place(place, peers) for place in steering.places))
         if before is not None:
             envelope, steering = replace(envelope, unknown=before.unknown), replace(steering, unknown=before.steering.unknown)
         envelope = replace(envelope, steering=steering)
@@ -113,7 +113,7 @@ def _fits(envelope: Envelope) -> bool:
     return len(encode(replace(envelope, labels={}, annex=bytes(32)))) <= ENVELOPE_MAX_BYTES
 
 
-def _long(place: str, peers: Sequence[PeerId]) -> str:
-    """Returns a short place as a long one, where exactly one node that ever registered ends so."""
-    found = [peer for peer in peers if is_at(place, peer)] if len(place) == SHORT_PLACE_CHARS else []
-    return place_of(found[0]) if len(found) == 1 else place
+def _expand_place(place: str, peers: Sequence[PeerId]) -> str:
+    """Expands a short place to a long one, if it matches exactly one of ``peers``."""
+    matches = [peer for peer in peers if is_at(place, peer)] if len(place) == SHORT_PLACE_CHARS else []
+    return place_of(matches[0]) if len(matches) == 1 else place

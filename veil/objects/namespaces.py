@@ -1,7 +1,7 @@
-"""Writes a Namespace's home nodes and rights to the registry: nodes go by these, and its manifest is made of them.
+"""Writes a Namespace's home nodes and rights to the registry, whose values are the ones that nodes obey.
 
-The Namespace object says what its owner wants; the registry's own functions say what is so. Each is a transaction of its own,
-after the object: one that is refused leaves the earlier word in place, and the next apply sends what is missing.
+The Namespace object only says what its owner wants. Each value is set by a transaction of its own, after the object's. If one is
+refused, the previous value stays, and the next apply sends what is missing.
 """
 
 from collections.abc import Sequence
@@ -32,28 +32,28 @@ class Namespaces:
 
     def check(self, spec: Obj) -> None:
         """Raises ConfigInvalid for a home node that the registry would not take."""
-        known = {row.peer for row in self._projection.nodes() if row.status != "Gone"}
-        if unknown := [peer for peer in _homes(spec) if peer not in known]:
+        registered = {row.peer for row in self._projection.nodes() if row.status != "Gone"}
+        if unknown := [peer for peer in _homes(spec) if peer not in registered]:
             raise ConfigInvalid(
                 f"spec.homePeers: {peer_id_text(unknown[0])} is not a registered node",
                 hint="`veil get nodes -o json` shows the peer IDs of registered nodes",
             )
 
     async def anchor(self, name: str, spec: Obj, before: Obj) -> None:
-        """Has the registry say what ``spec`` says of home nodes, editors and viewers, as far as it does not yet.
+        """Sends the home nodes, editors and viewers of ``spec`` to the registry, where they differ.
 
-        Rights that were given otherwise stay: only what the spec of ``before`` named is taken back.
+        It revokes only rights that the previous spec, ``before``, named. Rights that were granted in another way stay.
         """
-        half = namespace_id(name)
+        namespace = namespace_id(name)
         if (homes := _homes(spec)) != self.homes(name):
-            await self._chain.set_home_peers(half, homes)
+            await self._chain.set_home_peers(namespace, homes)
         wanted = _rights(spec)
         for account in sorted(wanted.keys() | _rights(before).keys()):
             rights = wanted.get(account, Right.NONE)
-            if account != self._chain.operator and await self._chain.rights_of(half, account) != rights:
-                await self._chain.set_access(half, account, rights)
+            if account != self._chain.operator and await self._chain.rights_of(namespace, account) != rights:
+                await self._chain.set_access(namespace, account, rights)
 
-    def anchored(self, name: str, spec: Obj) -> bool:
+    def is_anchored(self, name: str, spec: Obj) -> bool:
         """True once this node has read the home nodes that ``spec`` names from the chain."""
         return self.homes(name) == _homes(spec)
 
@@ -63,10 +63,10 @@ def _homes(spec: Obj) -> tuple[PeerId, ...]:
 
 
 def _rights(spec: Obj) -> dict[Address, Right]:
-    found: dict[Address, Right] = {}
+    rights: dict[Address, Right] = {}
     for field, right in _RIGHTS:
         accounts: Sequence[str] = spec.get(field) or ()
         for text in accounts:
             account = Address(to_checksum_address(text))
-            found[account] = found.get(account, Right.NONE) | right
-    return found
+            rights[account] = rights.get(account, Right.NONE) | right
+    return rights

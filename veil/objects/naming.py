@@ -9,18 +9,18 @@ from veil.wire.objects import object_id
 
 
 @contextmanager
-def named(namespace: str, name: str = "") -> Iterator[None]:
-    """Errors that are raised within say the names of an object, or of a namespace, in place of their ids."""
+def names_in_errors(namespace: str, name: str = "") -> Iterator[None]:
+    """Replaces the ids of an object and its namespace by their names, in errors that the block raises."""
     try:
         yield
     except VeilError as error:
-        space = object_id(namespace or name, "")
-        known = {
+        namespace_object_id = object_id(namespace or name, "")
+        names = {
             object_id(namespace, name): f"{namespace}/{name}",
-            space: namespace or name,
-            namespace_of(space): namespace or name,
+            namespace_object_id: namespace or name,
+            namespace_of(namespace_object_id): namespace or name,
         }
-        for digest in sorted(known, key=len, reverse=True):
-            error.message = error.message.replace(f"0x{digest.hex()}", known[digest])
+        for digest in sorted(names, key=len, reverse=True):
+            error.message = error.message.replace(f"0x{digest.hex()}", names[digest])
         error.args = (error.message,)
         raise

@@ -29,15 +29,15 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
     status = dict((live or {}).get("status", {}))
     presence, state = read_presence(member.metadata) if member else None, member.state if member else None
     reachable = (*_REACHABLE.get(state, ("False", "SwimDown")), f"SWIM: {state.value if state else 'unknown'}")
-    seen = {"Reachable": reachable, "Eligible": _eligible(row)}
+    observed = {"Reachable": reachable, "Eligible": _eligible_condition(row)}
     if presence is not None:
         status["version"] = presence.release
         status["policy"] = presence.agreed.hex() if isinstance(presence, PresenceOfOneWhoAgrees) else ""
         if not own:
-            seen["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as the node reports")
+            observed["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as the node reports")
     # Each keeps its place, or this writer and the node's checks would reorder them in turn, without end.
     conditions = {entry["type"]: entry for entry in status.get("conditions", [])}
-    for kind, (value, reason, message) in seen.items():
+    for kind, (value, reason, message) in observed.items():
         conditions[kind] = {"type": kind, "status": value, "reason": reason, "message": message}
     status |= {
         "peerID": peer_id_text(row.peer),
@@ -53,7 +53,9 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
     if isinstance(presence, PresenceOfOneWhoAbstains) and presence.abstains:
         status["abstainsInEpoch"] = presence.abstains
     if row.info is not None and row.info.offers.datasets:
-        status["datasets"] = [{"digest": one.digest.hex(), "contact": _plain(one.contact)} for one in row.info.offers.datasets]
+        status["datasets"] = [
+            {"digest": dataset.digest.hex(), "contact": _printable(dataset.contact)} for dataset in row.info.offers.datasets
+        ]
         status["datasetSalt"] = cluster.hex()
     if row.organisation != row.operator:
         status["organisation"] = row.organisation
@@ -70,12 +72,12 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
     }
 
 
-def _plain(contact: str) -> str:
-    """Returns another operator's text without what would steer a terminal."""
+def _printable(contact: str) -> str:
+    """Returns another operator's text without control characters, cut to its limit."""
     return "".join(filter(str.isprintable, contact))[:CONTACT_MAX_BYTES]
 
 
-def _eligible(row: NodeRow) -> tuple[str, str, str]:
+def _eligible_condition(row: NodeRow) -> tuple[str, str, str]:
     """Returns status, reason and message of the condition that says whether the registry lets rounds choose the node."""
     if row.status not in MEMBER_STATUSES:
         return "False", "NotActive", f"the registry says {row.status}"

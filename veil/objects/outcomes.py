@@ -1,7 +1,7 @@
 """Says what a failed write has left behind, and names the object: not stored, perhaps stored, or stored and not seen.
 
-Errors of parts that are down know what was slow or away. A user who applied a hundred objects has to know of each what became of
-it.
+A component's own error says only what was slow or unreachable. A user who applied a hundred objects has to know what became of
+each.
 """
 
 from collections.abc import Callable, Iterator
@@ -13,36 +13,36 @@ from veil.errors import DeadlineExceeded, NotSeenYet, Unavailable, VeilError
 from veil.store.projection import Projection
 
 SILENCE_MAX_S = 60.0
-"""How long this node may not have looked at the chain when it is to see what it has written there."""
+"""How long the wait for a write lasts while this node cannot read the chain."""
 
 SEEN_MAX_S = 300.0
-"""How long it may look without seeing it: a chain that replaces its newest blocks brings a transaction again."""
+"""How long the wait for a write lasts in all. After a reorganisation, the chain may include a transaction again later."""
 
 
 @contextmanager
-def unsent(what: str) -> Iterator[None]:
-    """Words a failure within, caused by a part that is down, as one before anything of ``what`` is on the chain."""
+def before_sending(subject: str) -> Iterator[None]:
+    """Reports Unavailable from the block as "was not stored". Use it before any transaction for ``subject`` is sent."""
     try:
         yield
     except Unavailable as error:
-        raise _told(error, f"{what} was not stored: {error.message}", error.hint) from error
+        raise _reword(error, f"{subject} was not stored: {error.message}", error.hint) from error
 
 
 @contextmanager
-def sent(what: str, done: str = "stored") -> Iterator[None]:
-    """Words failures within, where transactions for ``what`` are sent and waited for.
+def while_sending(subject: str, verb: str = "stored") -> Iterator[None]:
+    """Adds the fate of ``subject`` to errors from a block that sends its transactions and waits for them.
 
     A transaction that is late may still be mined.
     """
     try:
         yield
     except DeadlineExceeded as error:
-        raise _told(error, f"whether {what} is {done} is not known yet: {error.message}", error.hint) from error
+        raise _reword(error, f"whether {subject} is {verb} is not known yet: {error.message}", error.hint) from error
     except Unavailable as error:
-        raise _told(error, f"{what} was not {done}: {error.message}", error.hint) from error
+        raise _reword(error, f"{subject} was not {verb}: {error.message}", error.hint) from error
 
 
-class Sight:
+class ReadBack:
     """Waits until this node sees on the chain what it has written there."""
 
     def __init__(self, chain: Chain, projection: Projection, *, silence_s: float = SILENCE_MAX_S) -> None:
@@ -50,19 +50,19 @@ class Sight:
         self._projection = projection
         self._silence_s = silence_s
 
-    async def wait(self, what: str, holds: Callable[[], bool]) -> None:
-        """Returns once ``holds`` of the projection. Raises NotSeenYet, which says that ``what`` is done."""
+    async def wait(self, outcome: str, condition: Callable[[], bool]) -> None:
+        """Waits until ``condition`` is true of the projection. Raises NotSeenYet, whose message begins with ``outcome``."""
         try:
-            await until_read(self._chain, self._projection, holds, silence_s=self._silence_s, longest_s=SEEN_MAX_S)
+            await until_read(self._chain, self._projection, condition, silence_s=self._silence_s, longest_s=SEEN_MAX_S)
         except DeadlineExceeded as error:
             raise NotSeenYet(
-                f"{what}, and this node has not read it there yet",
+                f"{outcome}, and this node has not read it there yet",
                 hint="you do not have to repeat it; `veil doctor` shows whether the RPC endpoint answers",
             ) from error
 
 
-def _told(error: VeilError, message: str, hint: str) -> VeilError:
-    """Returns a new error, because many objects of one transaction are given the same one."""
-    kind = next(kind for kind in type(error).__mro__ if kind.__init__ is VeilError.__init__)  # type: ignore[misc]
-    told: VeilError = kind(message, hint=hint)
-    return told
+def _reword(error: VeilError, message: str, hint: str) -> VeilError:
+    """Returns a copy of ``error`` with another text. All objects of one transaction share the original."""
+    error_class = next(base for base in type(error).__mro__ if base.__init__ is VeilError.__init__)  # type: ignore[misc]
+    reworded: VeilError = error_class(message, hint=hint)
+    return reworded

@@ -1,6 +1,6 @@
-"""Deletes the sealed parts for home nodes, and the annexes, of an object's former versions. No node reads them.
+"""Deletes the contents that only former versions of objects name: annexes, notes, and parts sealed to home nodes.
 
-Each member forgets its own copies. It waits a while, for nodes that are behind the chain and for blocks that are taken back.
+Each member drops its own copies after KEPT_S. The delay covers nodes that lag behind the chain, and reorganisations.
 """
 
 import math
@@ -25,67 +25,67 @@ KEPT_S = 600.0
 _ANCHORED = frozenset(KINDS[kind] for kind in ANCHORED_KINDS)
 
 
-class Outdated:
-    """Notes what is not named any more with every change of the chain; :meth:`sync` drops it."""
+class OutdatedContents:
+    """Counts the references to each content as the chain changes. :meth:`sync` drops the contents that have none."""
 
     def __init__(self, mesh: Mesh, projection: Projection, clock: Clock) -> None:
         self._mesh = mesh
         self._projection = projection
         self._clock = clock
-        self._named: dict[Key | None, dict[Digest, ObjectId]] = {}
-        """What each object names; under None, the deleted claims that may return."""
-        self._uses = Counter[Digest]()
+        self._references: dict[Key | None, dict[Digest, ObjectId]] = {}
+        """The contents that each object refers to. The key None stands for all deleted claims that can still be restored."""
+        self._reference_counts = Counter[Digest]()
         self._changed: set[Key] = set()
         self._claims_as_of, self._claims_until_s = -1, math.inf
-        self._since: dict[Digest, tuple[ObjectId, float]] = {}
+        self._unused_since: dict[Digest, tuple[ObjectId, float]] = {}
         projection.subscribe_objects(self._changed.add)
-        projection.subscribe(self._look)
+        projection.subscribe(self._update_references)
 
-    def _look(self) -> None:
+    def _update_references(self) -> None:
         for key in self._changed:
             row = self._projection.object(*key) if key[0] in _ANCHORED else None
-            self._note(key, [envelope_of(row)] if row is not None else [])
+            self._set_references(key, [envelope_of(row)] if row is not None else [])
         self._changed.clear()
         revision, tip = self._projection.revision_of(DELETED), self._projection.tip()
         if revision != self._claims_as_of or (tip is not None and tip.timestamp_s >= self._claims_until_s):
-            held = [one for one in deleted_claims(self._projection) if one.is_held]
-            self._claims_as_of, self._claims_until_s = revision, min((one.at_s + HELD_S for one in held), default=math.inf)
-            self._note(None, [one.envelope for one in held])
+            held = [claim for claim in deleted_claims(self._projection) if claim.is_held]
+            self._claims_as_of, self._claims_until_s = revision, min((claim.at_s + HELD_S for claim in held), default=math.inf)
+            self._set_references(None, [claim.envelope for claim in held])
 
-    def _note(self, by: Key | None, envelopes: Iterable[Envelope | None]) -> None:
-        named: dict[Digest, ObjectId] = {}
+    def _set_references(self, referrer: Key | None, envelopes: Iterable[Envelope | None]) -> None:
+        references: dict[Digest, ObjectId] = {}
         for envelope in filter(None, envelopes):
             sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
-            named |= {
+            references |= {
                 Digest(digest): envelope.object_id for digest in (*sealed, envelope.annex, envelope.steering.notes) if digest
             }
-        for digest in named:
-            self._uses[digest] += 1
-            self._since.pop(digest, None)
-        for digest, of in self._named.pop(by, {}).items():
-            self._uses[digest] -= 1
-            if not self._uses[digest]:
-                del self._uses[digest]
-                self._since[digest] = (of, self._clock.monotonic_s())
-        if named:
-            self._named[by] = named
+        for digest in references:
+            self._reference_counts[digest] += 1
+            self._unused_since.pop(digest, None)
+        for digest, object_id in self._references.pop(referrer, {}).items():
+            self._reference_counts[digest] -= 1
+            if not self._reference_counts[digest]:
+                del self._reference_counts[digest]
+                self._unused_since[digest] = (object_id, self._clock.monotonic_s())
+        if references:
+            self._references[referrer] = references
 
     async def sync(self) -> None:
-        old = [digest for digest, (_, since_s) in self._since.items() if self._clock.monotonic_s() - since_s >= KEPT_S]
-        for digest in old:
-            of, _ = self._since.pop(digest)
-            if await self._is_its_own(digest, of):
+        expired = [digest for digest, (_, since_s) in self._unused_since.items() if self._clock.monotonic_s() - since_s >= KEPT_S]
+        for digest in expired:
+            object_id, _ = self._unused_since.pop(digest)
+            if await self._belongs_to(digest, object_id):
                 await self._mesh.drop(digest)
 
-    async def _is_its_own(self, digest: Digest, of: ObjectId) -> bool:
-        """True if the content belongs to that object: an envelope's writer chooses what it names, which may be another's part."""
+    async def _belongs_to(self, digest: Digest, object_id: ObjectId) -> bool:
+        """True if the content belongs to the object. A writer could name another object's part to get it deleted."""
         if not await self._mesh.has(digest):
             return False
         try:
             content = await self._mesh.get(digest)
             with suppress(WireInvalid):
-                return decode(content, Annex).object_id == of
+                return decode(content, Annex).object_id == object_id
             part = decode(content, SealedPart)
         except (NotFound, Unavailable, Untrusted):
             return False
-        return part.object_id == of and not part.shares
+        return part.object_id == object_id and not part.shares

@@ -19,8 +19,8 @@ PAUSE_MAX_S = 2.0
 T = TypeVar("T")
 
 
-async def despite_others(write: Callable[[], Awaitable[T]]) -> T:
-    """Returns what ``write`` returns. Raises what its last try raises."""
+async def retry_if_overtaken(write: Callable[[], Awaitable[T]]) -> T:
+    """Calls ``write`` until no other writer overtakes it, and returns its result. Raises the error of the last try."""
     retrying = AsyncRetrying(
         retry=retry_if_exception(lambda error: isinstance(error, Conflict) and error.is_overtaken),
         stop=stop_after_attempt(TRIES_MAX),

@@ -1,9 +1,8 @@
 """Makes and opens demands in epochs where they are differences under pads, as telemetry is (docs/internals/pads.md).
 
 A home node takes one of its own pads, which committee members have checked and vouched for, and says in clear by how much its
-demand differs. So a member knows that whatever is asked, it is asked by a node that knows what the ciphertext holds, and that no
-decision can tell anything of the key. The winner of a replica gets the pad's seed with the figures, and sees that they were
-asked for.
+demand differs. So a member knows that the demand's author knows the ciphertext's content, and that no decision can reveal
+anything about the key. A replica's winner gets the pad's seed with the figures, and checks that the demand matches them.
 """
 
 import hashlib
@@ -22,7 +21,7 @@ from veil.wire.signed import Signed, open_signed, verify_signature
 
 
 class ProvenPad(NamedTuple):
-    """Holds one of this node's pads, and what shows others that it was proven."""
+    """Holds one of this node's pads, with the Merkle path and the vouchers that show that it was proven."""
 
     pad: bytes
     table: Table
@@ -42,39 +41,39 @@ class DemandPads(Protocol):
 
 
 class LatePads:
-    """Gives out the pads of one epoch, whose source is not there until the first are made."""
+    """Stands in for an epoch's source of pads, which exists only once the first pads are made."""
 
     def __init__(self) -> None:
         self._source: DemandPads | None = None
 
-    def come_from(self, source: DemandPads) -> None:
+    def set_source(self, source: DemandPads) -> None:
         self._source = source
 
     async def take(self, epoch: Epoch) -> ProvenPad:
-        return await self._there().take(epoch)
+        return await self._require_source().take(epoch)
 
     def sign(self, message: Message) -> Signed:
-        return self._there().sign(message)
+        return self._require_source().sign(message)
 
-    def _there(self) -> DemandPads:
+    def _require_source(self) -> DemandPads:
         if self._source is None:
             raise FheUnavailable("this node has no pads in this key epoch yet", hint="the node is making them: try again shortly")
         return self._source
 
 
 async def make_padded(
-    resources: Resources, of: ObjectId, part: Digest, key: Secret, encryptor: Encryptor, pads: DemandPads
+    resources: Resources, object_id: ObjectId, part: Digest, key: Secret, encryptor: Encryptor, pads: DemandPads
 ) -> bytes:
     """Returns the vector of a Demand. Raises LimitExceeded, FheUnavailable."""
-    taken = await pads.take(encryptor.epoch)
+    proven = await pads.take(encryptor.epoch)
     demand = PaddedDemand(
-        object_id=of,
+        object_id=object_id,
         resources=part,
-        pad=taken.pad,
-        path=taken.path,
-        vouchers=taken.vouchers,
-        difference=encryptor.ask(taken.table, resources.total()),
-        seed=_masked(taken.seed, taken.pad, key),
+        pad=proven.pad,
+        path=proven.path,
+        vouchers=proven.vouchers,
+        difference=encryptor.ask(proven.table, resources.total()),
+        seed=_xor_mask(proven.seed, proven.pad, key),
     )
     return encode(pads.sign(demand))
 
@@ -82,36 +81,36 @@ async def make_padded(
 def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId], threshold: int, encryptor: Encryptor) -> bytes:
     """Returns the vector that members evaluate.
 
-    Raises SignatureInvalid, WireInvalid, CiphertextInvalid unless it is this workload's, and under a pad of its maker that as
-    many members as decrypt have found proven.
+    Raises SignatureInvalid, WireInvalid or CiphertextInvalid, unless the demand belongs to this workload and a quorum of members
+    vouches for its pad.
     """
     signed = decode(demand.vector, Signed)
-    asked = open_signed(signed, cluster, PaddedDemand)
-    if (asked.object_id, asked.resources) != (demand.object_id, demand.resources):
+    padded = open_signed(signed, cluster, PaddedDemand)
+    if (padded.object_id, padded.resources) != (demand.object_id, demand.resources):
         raise SignatureInvalid("the demand was made for another workload, or for other resources")
-    voucher = PadsVoucher(maker=signed.signer, root=led_to(sha256(asked.pad), asked.path))
-    members = [member for member, _ in asked.vouchers]
+    voucher = PadsVoucher(maker=signed.signer, root=led_to(sha256(padded.pad), padded.path))
+    members = [member for member, _ in padded.vouchers]
     if len(members) < threshold or members != sorted(set(members)) or not 1 <= members[0] <= members[-1] <= len(committee):
         raise SignatureInvalid("too few committee members vouch for the pad of a demand")
-    for member, signature in asked.vouchers:
+    for member, signature in padded.vouchers:
         verify_signature(signature, cluster, voucher, by=PeerId(committee[member - 1]))
-    return encryptor.add(asked.pad, asked.difference)
+    return encryptor.add(padded.pad, padded.difference)
 
 
-def is_of(demand: Demand, resources: Resources, encryptor: Encryptor, key: Secret) -> bool:
+def matches_resources(demand: Demand, resources: Resources, encryptor: Encryptor, key: Secret) -> bool:
     """True if the demand asks for exactly ``resources``, whose content ``key`` this node was given.
 
     It takes a millisecond or two.
     """
-    asked = decode(decode(demand.vector, Signed).body, PaddedDemand)
-    pad, table = encryptor.remake_pad(_masked(asked.seed, asked.pad, key))
+    padded = decode(decode(demand.vector, Signed).body, PaddedDemand)
+    pad, table = encryptor.remake_pad(_xor_mask(padded.seed, padded.pad, key))
     try:
-        return pad == asked.pad and encryptor.ask(table, resources.total()) == asked.difference
+        return pad == padded.pad and encryptor.ask(table, resources.total()) == padded.difference
     except LimitExceeded:
         return False
 
 
-def _masked(seed: bytes, pad: bytes, key: Secret) -> bytes:
-    """Hides a seed, and shows it again: the mask is used for no other pad."""
+def _xor_mask(seed: bytes, pad: bytes, key: Secret) -> bytes:
+    """Masks a seed, or unmasks a masked one. Each pad has its own mask."""
     mask = hashlib.sha256(b"veil/demand-pad/1" + key.reveal() + sha256(pad)).digest()
-    return bytes(one ^ other for one, other in zip(seed, mask, strict=True))
+    return bytes(seed_byte ^ mask_byte for seed_byte, mask_byte in zip(seed, mask, strict=True))

@@ -4,7 +4,7 @@ The projection holds envelopes; the API shows whole objects: envelope, body, and
 local to this node (field managers, status) stays as it is. Objects that the chain no longer has are removed.
 
 Any account that may write in some namespace chooses what is in an envelope and behind its digests. So each object is assembled by
-itself: one that cannot be read, or whose parts cannot be had, keeps no other waiting.
+itself: an unreadable or incomplete object delays no other.
 
 The reader looks only at what may have changed: a write costs the same however many objects and nodes there are.
 """
@@ -27,7 +27,7 @@ from veil.mesh.ports import Member, Mesh
 from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble, with_metadata
-from veil.objects.claims.views import as_read
+from veil.objects.claims.views import with_deletion_state
 from veil.objects.contents import Contents
 from veil.objects.metadata.notes import ObjectNotes
 from veil.objects.nodes import node_object
@@ -68,7 +68,7 @@ Append = tuple[int, int, Digest]
 
 
 class _Parts(NamedTuple):
-    """Holds what could be had of one object; ``complete`` unless a later attempt may bring more."""
+    """Holds the parts of one object that could be fetched. ``complete`` is False if a later attempt may bring more."""
 
     row: ObjectRow
     envelope: Envelope
@@ -103,16 +103,16 @@ class ChainReader:
         self._annex_of: dict[Key, bytes] = {}
         self._annex_uses = Counter[bytes]()
         self._placements: dict[Append, bool] = {}
-        """The appends shown, and whether with their leaves."""
+        """The appends that are shown, and for each whether its leaves are known."""
         self._new_s: dict[Append, float] = {}
         """Until when each append that has just come counts as new."""
         self._batches_again_s = 0.0
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
         """The registry rows and mesh members from which the shown Nodes were made."""
         self._nodes_as_of: tuple[object, ...] = ()
-        self._agreed: tuple[object, ...] = ()
-        """What the shown key epochs and policy were made from, once all of it was here."""
-        self._revision = self._setting = -1
+        self._agreed_sources: tuple[object, ...] = ()
+        """The rows from which the shown key epochs and policy were made; empty while one of their contents is missing."""
+        self._revision = self._context_revision = -1
         self._lent_as_of = (0, 0)
         self._look_again_s = 0.0
         self.incomplete = 0
@@ -128,22 +128,21 @@ class ChainReader:
                 self._stored_changed(WatchEvent("ADDED", obj, 0))
 
     async def sync(self) -> None:
-        """Makes every served object but Placements what the chain says. Raises MeshUnavailable, at the end, while parts are
-        missing.
+        """Updates all served objects except Placements. Raises MeshUnavailable, at the end, while parts are missing.
 
-        While the registry stays as it is, nothing changes but what SWIM says of nodes.
+        While the registry is unchanged, it updates only what SWIM says of nodes.
         """
         now_s, revision = asyncio.get_running_loop().time(), self._projection.revision
-        is_time = now_s >= self._look_again_s
-        self._add_dependents(is_time=is_time)
+        is_periodic = now_s >= self._look_again_s
+        self._add_dependents(is_periodic=is_periodic)
         with self._store.batch():
-            self._remove_foreign()
+            self._remove_absent()
             self._sync_nodes()
-        if is_time or revision != self._revision or self._due:
+        if is_periodic or revision != self._revision or self._due:
             await self._sync_agreed()
             await self._sync_objects()
             self._revision = revision
-        if is_time:
+        if is_periodic:
             self._look_again_s = now_s + LOOK_AGAIN_S
         if self.incomplete:
             raise MeshUnavailable(f"{self.incomplete} objects lack a part that no reachable member has")
@@ -154,10 +153,10 @@ class ChainReader:
         if key[0] in _KIND_NAMES:
             self._due[key] = None
         if key[0] == KINDS["Namespace"]:
-            self._setting = -1
+            self._context_revision = -1
 
     def _stored_changed(self, event: WatchEvent) -> None:
-        """Other parts of the node store and delete objects too, ahead of the reader."""
+        """Tracks the objects in the store, which other parts of the node also write and delete, ahead of the reader."""
         kind, metadata = event.object["kind"], metadata_of(event.object)
         if kind == "Namespace":
             self._lives_as_of = -1
@@ -170,19 +169,19 @@ class ChainReader:
             else:
                 self._stored.pop(key, None)
 
-    def _add_dependents(self, *, is_time: bool) -> None:
+    def _add_dependents(self, *, is_periodic: bool) -> None:
         """Makes those objects due whose :meth:`_version` can have changed while their rows have not."""
-        setting, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
+        revision, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
         lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0)
-        kinds = ("Namespace", CLAIM) if is_time or setting != self._setting else ()
+        kinds = ("Namespace", CLAIM) if is_periodic or revision != self._context_revision else ()
         for kind in ANCHORED_KINDS if lent_as_of != self._lent_as_of else kinds:
             self._due |= {(row.kind, row.object_id): None for row in self._projection.objects(KINDS[kind])}
-        self._setting, self._lent_as_of = setting, lent_as_of
+        self._context_revision, self._lent_as_of = revision, lent_as_of
 
-    def _to_show(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
-        """Returns a row if it is to be shown; of those being deleted, only the kinds whose finalizers wait for something.
+    def _find_visible(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
+        """Returns an object's row and envelope; None if the API does not show it.
 
-        A pool is no user's object.
+        It hides pools of places, and objects that are being deleted, except GitSources and claims, whose finalizers wait.
         """
         row = self._projection.object(*key)
         if row is None or (row.deleting and row.kind not in (KINDS["GitSource"], KINDS[CLAIM])):
@@ -190,10 +189,13 @@ class ChainReader:
         return (row, envelope) if (envelope := envelope_of(row)) is not None and not envelope.pool else None
 
     def _forget_earlier_lives(self) -> None:
-        """Removes what was opened in a namespace whose name is another's now. It cannot wait: the new owner may read at once."""
+        """Removes the objects of namespaces that were deleted and created again.
+
+        This cannot wait, because the new owner may read at once.
+        """
         if self._lives_as_of != (revision := self._projection.revision_of(LIVES)):
             self._lives_as_of = revision
-            for metadata in (one["metadata"] for one in self._store.list("Namespace")):
+            for metadata in (namespace["metadata"] for namespace in self._store.list("Namespace")):
                 if metadata.get("generation", 0) < self._projection.life(object_id(metadata["name"], "")).generation:
                     self._forget_namespace(metadata["name"])
 
@@ -204,12 +206,13 @@ class ChainReader:
                     self._store.delete(kind, name, obj["metadata"]["name"])
             self._store.delete("Namespace", "", name)
 
-    def _remove_foreign(self) -> None:
-        """Removes objects that the chain does not have (any more)."""
+    def _remove_absent(self) -> None:
+        """Removes the stored objects that the chain does not have."""
         for key in [*self._due]:
-            found, kind = self._to_show(key), _KIND_NAMES[key[0]]
-            self._note_annex(key, found[1].annex if found else b"")
-            if found is not None:
+            row, envelope = self._find_visible(key) or (None, None)
+            kind = _KIND_NAMES[key[0]]
+            self._note_annex(key, envelope.annex if envelope else b"")
+            if row is not None:
                 continue
             if (name := self._stored.get(key)) is not None:
                 self._store.delete(kind, *name)
@@ -221,7 +224,7 @@ class ChainReader:
             del self._due[key]
 
     def _note_annex(self, key: Key, digest: bytes) -> None:
-        """ObjectNotes which annex an object names now (empty for none), and forgets one that no object names any more."""
+        """Records which annex an object names (empty for none), and forgets an annex that no object names."""
         before = self._annex_of.pop(key, None)
         if digest:
             self._annex_of[key] = digest
@@ -233,36 +236,36 @@ class ChainReader:
                 self._projection.annexes.pop(before, None)
 
     async def _sync_objects(self) -> None:
-        """Fetches and shows objects, those never tried first: what cannot be had now is asked for after them."""
+        """Fetches and stores the due objects. New ones go first, so that missing parts of others do not delay them."""
         todo = []
-        for row, envelope in filter(None, map(self._to_show, [*self._due])):
+        for row, envelope in filter(None, map(self._find_visible, [*self._due])):
             self._note_annex((row.kind, row.object_id), envelope.annex)
             if self._is_done(row, envelope):
                 del self._due[row.kind, row.object_id]
             else:
                 todo.append((row, envelope))
-        todo.sort(key=lambda one: ((one[0].kind, one[0].object_id) in self._done, ANCHORED_KINDS.index(one[1].kind)))
+        todo.sort(key=lambda pair: ((pair[0].kind, pair[0].object_id) in self._done, ANCHORED_KINDS.index(pair[1].kind)))
         self.incomplete = 0
         for first in range(0, len(todo), FETCHES_AT_ONCE):
             chunk = todo[first : first + FETCHES_AT_ONCE]
-            found = await asyncio.gather(*(self._fetch(row, envelope) for row, envelope in chunk))
+            fetched = await asyncio.gather(*(self._fetch(row, envelope) for row, envelope in chunk))
             with self._store.batch():
-                for parts in found:
+                for parts in fetched:
                     self._put(parts)
 
     def _is_done(self, row: ObjectRow, envelope: Envelope) -> bool:
-        live = self._store.find(envelope.kind, *_key(envelope))
+        live = self._store.find(envelope.kind, *_store_key(envelope))
         return live is not None and self._done.get((row.kind, row.object_id)) == (self._version(row, envelope), True)
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
-        """What is shown of an object changes with this, and not otherwise."""
-        lent, lacked = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
-        is_held = envelope.kind == CLAIM and held_claim(self._projection, *_key(envelope)) is not None
-        opens = self._contents.may_be_home(envelope)
-        return (row.generation, row.template_generation, row.envelope, lent, opens, lacked, is_held, *self._homes(row))
+        """Returns a value that changes exactly when the shown object has to be made again."""
+        lent, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
+        is_held = envelope.kind == CLAIM and held_claim(self._projection, *_store_key(envelope)) is not None
+        may_open = self._contents.may_be_home(envelope)
+        return (row.generation, row.template_generation, row.envelope, lent, may_open, missing_annex, is_held, *self._homes(row))
 
     def _homes(self, row: ObjectRow) -> list[str]:
-        """Returns a Namespace's home nodes as the registry names them, which may be others than its object wishes."""
+        """Returns a Namespace's home nodes as the registry has them, which may differ from its spec."""
         if row.kind != KINDS["Namespace"]:
             return []
         return [peer_id_text(peer) for peer in self._projection.namespace(namespace_of(row.object_id)).homes]
@@ -286,14 +289,14 @@ class ChainReader:
         return _Parts(row, envelope, body, resources, template, record, notes, complete)
 
     def _put(self, parts: _Parts) -> None:
-        """Stores the object, unless the chain has moved on meanwhile: then it is done again.
+        """Stores the object, unless its row has changed meanwhile: then it stays due.
 
-        What is local is read only now, so that nothing of it that was written while the parts were fetched is lost.
+        Local fields are read only now, so that changes made during the fetch are kept.
         """
         row, envelope = parts.row, parts.envelope
         if self._projection.object(row.kind, row.object_id) != row:
             return
-        live = self._store.find(envelope.kind, *_key(envelope))
+        live = self._store.find(envelope.kind, *_store_key(envelope))
         template = parts.template
         if not parts.complete and parts.record is None and "units" in ((live or {}).get("status") or {}):
             template = None  # a sync by the GitSource's old record would run hooks again
@@ -304,49 +307,49 @@ class ChainReader:
             log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)
             obj = assemble(row, envelope, None, None, live, None)
         obj = with_metadata(obj, row, envelope, parts.notes)
-        self._date(obj, live, row.kind, row.object_id)
+        self._set_creation_time(obj, live, row.kind, row.object_id)
         if envelope.kind == "Namespace" and (homes := self._homes(row)):
             obj["spec"]["homePeers"] = homes
         if envelope.kind == "GitSource":
             obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(obj)
         if envelope.kind == CLAIM:
-            obj = as_read(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
+            obj = with_deletion_state(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
         obj = self._store.put(obj)
         if envelope.kind == "Workload" and "template" in obj["spec"]:
             revisions.keep(self._store, obj)
-        elif envelope.kind == "Workload" and parts.complete:  # a right to read it has ended: for what it was before, too
-            revisions.forget(self._store, *_key(envelope))
+        elif envelope.kind == "Workload" and parts.complete:  # this node may no longer read it, nor its earlier templates
+            revisions.forget(self._store, *_store_key(envelope))
         self._done[row.kind, row.object_id] = (self._version(row, envelope), parts.complete)
         if parts.complete:
             self._due.pop((row.kind, row.object_id), None)
         self.incomplete += not parts.complete
 
-    def _date(self, obj: Obj, live: Obj | None, kind: int, id: bytes) -> None:
-        """What is new here may be old in the registry. Without a date in it, it is of today."""
+    def _set_creation_time(self, obj: Obj, live: Obj | None, kind: int, id: bytes) -> None:
+        """Gives an object that is new on this node its creation time from the registry, if that has one."""
         if live is None and (at_s := self._projection.begun_s(kind, id)):
             obj["metadata"]["creationTimestamp"] = rfc3339(at_s)
 
     # nodes
 
     def _node_changed(self, event: WatchEvent) -> None:
-        """A Node that another part has written is made again: the registry has the last word."""
+        """Makes a Node due that another part has written, because the registry's values take precedence."""
         self._nodes.pop(event.object["metadata"]["name"], None)
         self._nodes_as_of = ()
 
     def _sync_nodes(self) -> None:
-        seen = self._mesh.members()
-        if (as_of := (self._projection.nodes(), seen)) == self._nodes_as_of:
+        mesh_members = self._mesh.members()
+        if (as_of := (self._projection.nodes(), mesh_members)) == self._nodes_as_of:
             return
-        members = {member.peer: member for member in seen}
+        members = {member.peer: member for member in mesh_members}
         rows = {row.name: row for row in self._projection.nodes() if row.proven and row.name}
         for name, row in rows.items():
-            made_of = (row, members.get(row.peer))
-            if self._nodes.get(name) != made_of:
+            sources = (row, members.get(row.peer))
+            if self._nodes.get(name) != sources:
                 live, own = self._store.find("Node", "", name), row.peer == self._mesh.peer_id
-                obj = node_object(*made_of, live, own=own, cluster=self._projection.cluster)
-                self._date(obj, live, NODE, row.peer)
+                obj = node_object(*sources, live, own=own, cluster=self._projection.cluster)
+                self._set_creation_time(obj, live, NODE, row.peer)
                 self._store.put(obj)
-                self._nodes[name] = made_of
+                self._nodes[name] = sources
         for obj in self._store.list("Node"):
             if obj["metadata"]["name"] not in rows:
                 self._store.delete("Node", "", obj["metadata"]["name"])
@@ -355,30 +358,30 @@ class ChainReader:
     # what the cluster has agreed on
 
     async def _sync_agreed(self) -> None:
-        """What the registry names by digest is shown once it is here, which this node sees to for itself."""
+        """Updates the key epochs and the policy. Their contents appear once another part of the node has fetched them."""
         images, rows, phases = self._projection.images(), self._projection.epochs(), self._phases()
         policy = self._projection.policy()
-        if (made_of := (images, rows, policy)) == self._agreed:
+        if (sources := (images, rows, policy)) == self._agreed_sources:
             return
-        contents = [await self._kept_epoch(row.digest) for row in rows]
+        contents = [await self._read_epoch(row.digest) for row in rows]
         epochs = [key_epoch(row.epoch, phases[row.epoch], content) for row, content in zip(rows, contents, strict=True)]
-        allowed = await self._kept(images.images, ImageList) if images is not None else None
+        allowed = await self._read_content(images.images, ImageList) if images is not None else None
         with self._store.batch():
             for obj in (*epochs, cluster_policy(policy, allowed, images.root if images else EVERY_IMAGE)):
                 self._store.put(obj)
             for name in {obj["metadata"]["name"] for obj in self._store.list("KeyEpoch")}:
                 if name not in {obj["metadata"]["name"] for obj in epochs}:
                     self._store.delete("KeyEpoch", "", name)
-        whole = all(contents) and (images is None or allowed is not None)
-        self._agreed = made_of if whole else ()
+        is_complete = all(contents) and (images is None or allowed is not None)
+        self._agreed_sources = sources if is_complete else ()
 
     def _phases(self) -> dict[int, str]:
-        active, following = self._projection.active_epoch(), self._projection.next_epoch()
-        named = {one.epoch: phase for one, phase in ((active, "Active"), (following, "Next")) if one is not None}
-        return {row.epoch: named.get(row.epoch, "Later" if row.active else "Retired") for row in self._projection.epochs()}
+        active, upcoming = self._projection.active_epoch(), self._projection.next_epoch()
+        phases = {row.epoch: phase for row, phase in ((active, "Active"), (upcoming, "Next")) if row is not None}
+        return {row.epoch: phases.get(row.epoch, "Later" if row.active else "Retired") for row in self._projection.epochs()}
 
-    async def _kept_epoch(self, digest: Digest) -> KeyEpoch | None:
-        """Returns an epoch as :meth:`_kept` does. One that claims dealers without their signatures is not shown."""
+    async def _read_epoch(self, digest: Digest) -> KeyEpoch | None:
+        """Returns a key epoch that is on this node; None if it is missing, malformed, or lacks its dealers' signatures."""
         if not await self._mesh.has(digest):
             return None
         try:
@@ -389,8 +392,8 @@ class ChainReader:
             return None
         return epoch
 
-    async def _kept(self, digest: Digest, kind: type[M]) -> M | None:
-        """Returns a content; None while it is not here, or is nothing of that kind: its author chose the digest."""
+    async def _read_content(self, digest: Digest, kind: type[M]) -> M | None:
+        """Decodes a content that is on this node; None if it is missing or malformed."""
         if not await self._mesh.has(digest):
             return None
         try:
@@ -409,11 +412,11 @@ class ChainReader:
         now_s = asyncio.get_running_loop().time()
         is_thorough = now_s >= self._batches_again_s
         newest = (row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN))
-        rows = {_append(row): row for row in newest}
+        rows = {_append_key(row): row for row in newest}
         self._new_s = {key: until_s for key, until_s in self._new_s.items() if now_s < until_s}
         self._new_s |= dict.fromkeys(rows.keys() - self._placements.keys(), now_s + LOOK_AGAIN_S)
         lacking = [row for key, row in rows.items() if not self._placements.get(key) and (is_thorough or key in self._new_s)]
-        batches = [(row, await self._kept(row.data, LeafBatch)) for row in lacking]
+        batches = [(row, await self._read_content(row.data, LeafBatch)) for row in lacking]
         with self._store.batch(hurried=False):
             for row, batch in batches:
                 self._show_append(row, batch)
@@ -423,19 +426,19 @@ class ChainReader:
             self._batches_again_s = now_s + LOOK_AGAIN_S
 
     def _keep_only(self, appends: Container[Append]) -> None:
-        self._placements = {key: known for key, known in self._placements.items() if key in appends}
+        self._placements = {key: has_leaves for key, has_leaves in self._placements.items() if key in appends}
         for obj in self._store.list("Placement"):
             spec = obj["spec"]
             if (spec["shard"], spec["sequence"], Digest(bytes.fromhex(spec["root"]))) not in appends:
                 self._store.delete("Placement", "", obj["metadata"]["name"])
 
     def _show_append(self, row: LogRow, batch: LeafBatch | None) -> None:
-        if batch is None and _append(row) in self._placements:
+        if batch is None and _append_key(row) in self._placements:
             return
-        shown = [self._store.put(obj)["metadata"]["name"] for obj in placements(row, batch)]
-        for name in {obj["metadata"]["name"] for obj in placements(row, None)}.difference(shown):
+        names = [self._store.put(obj)["metadata"]["name"] for obj in placements(row, batch)]
+        for name in {obj["metadata"]["name"] for obj in placements(row, None)}.difference(names):
             self._store.delete("Placement", "", name)  # it stood for the leaves while they were not here
-        self._placements[_append(row)] = batch is not None
+        self._placements[_append_key(row)] = batch is not None
 
 
 def _is_local(obj: Obj) -> bool:
@@ -443,9 +446,9 @@ def _is_local(obj: Obj) -> bool:
     return is_task(obj) or is_unshared(obj)
 
 
-def _key(envelope: Envelope) -> tuple[str, str]:
+def _store_key(envelope: Envelope) -> tuple[str, str]:
     return ("" if envelope.kind == "Namespace" else envelope.namespace, envelope.name)
 
 
-def _append(row: LogRow) -> Append:
+def _append_key(row: LogRow) -> Append:
     return (row.shard, row.sequence, row.root)

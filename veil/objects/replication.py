@@ -1,7 +1,7 @@
 """Completes the copies of what envelopes name: bodies, annexes, sealed parts and demands.
 
-The writer makes them. When members were away, or went away with theirs, the acting home node makes others; and
-while there are not enough members for them, the workload's condition ``UnderReplicated`` says so.
+The writer makes them. If members were absent then, or have left since, the acting home node makes more. While there are not
+enough members for them, the workload's condition ``UnderReplicated`` says so.
 """
 
 from collections.abc import Iterable
@@ -12,7 +12,7 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
-from veil.objects.outdated import Outdated
+from veil.objects.outdated import OutdatedContents
 from veil.store.envelopes import demand_in, envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -44,43 +44,43 @@ class Replication:
         self._copies = copies
         self._acting = acting
         self._clock = clock
-        self._outdated = Outdated(mesh, projection, clock)
+        self._outdated = OutdatedContents(mesh, projection, clock)
 
     async def sync(self) -> None:
         """Looks once at every object of the namespaces that this node acts for."""
-        epochs = [one.epoch for one in self._projection.epochs()]
+        epochs = [row.epoch for row in self._projection.epochs()]
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
-        mine: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
+        acted_for: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
         acting = cache(self._acting.among)
         for row in rows:
             envelope = envelope_of(row)
             homes = self._projection.namespace(namespace_of(row.object_id)).homes
             if envelope is not None and acting(homes) == self._mesh.peer_id:
-                mine.append((envelope, homes, self._digests(row, envelope, epochs)))
-        wanted = {digest for _, _, digests in mine for digest in digests}
-        await self._copies.learn(wanted)
-        lacking = self._copies.lacking(wanted)
-        for envelope, homes, digests in mine:
+                acted_for.append((envelope, homes, self._digests(row, envelope, epochs)))
+        wanted = {digest for _, _, digests in acted_for for digest in digests}
+        await self._copies.find_holders(wanted)
+        lacking = self._copies.under_replicated(wanted)
+        for envelope, homes, digests in acted_for:
             complete = lacking.isdisjoint(digests) or await self._copies.complete(digests, homes)
             if envelope.kind == "Workload":
-                self._show(envelope, complete)
+                self._set_condition(envelope, complete)
         self._copies.forget(but=wanted)
         await self._outdated.sync()
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
-        found = [
+        digests = [
             envelope.annex,
             envelope.steering.notes,
             *((envelope.body, envelope.resources, envelope.template) if envelope.kind != "Namespace" else ()),
         ]
         for epoch in epochs:
-            demand = self._projection.object(KINDS["Demand"], demand_id(row.object_id, epoch))
-            if (named := demand_in(demand)) is not None:
-                found += [named.demand, named.shared_resources, named.shared_template]
-        return {Digest(digest) for digest in found if digest}
+            demand_row = self._projection.object(KINDS["Demand"], demand_id(row.object_id, epoch))
+            if (demand := demand_in(demand_row)) is not None:
+                digests += [demand.demand, demand.shared_resources, demand.shared_template]
+        return {Digest(digest) for digest in digests if digest}
 
-    def _show(self, envelope: Envelope, complete: bool) -> None:
-        """The condition is shown from the first time that copies are missing."""
+    def _set_condition(self, envelope: Envelope, complete: bool) -> None:
+        """Sets the condition UnderReplicated. A workload has none until copies are missing for the first time."""
         live = self._store.find("Workload", envelope.namespace, envelope.name)
         if live is None:
             return
@@ -88,6 +88,6 @@ class Replication:
             return
         message = "" if complete else "too few members keep copies of its parts: more copies are made when members return"
         status, conditions, now = live.get("status") or {}, conditions_of(live), rfc3339(self._clock.now_s())
-        shown = new_condition(CONDITION, not complete, KEPT if complete else MISSING, message, before=conditions, now=now)
-        others = [one for one in conditions if one["type"] != CONDITION]
-        self._store.put({**live, "status": {**status, "conditions": [*others, shown]}})
+        condition = new_condition(CONDITION, not complete, KEPT if complete else MISSING, message, before=conditions, now=now)
+        others = [other for other in conditions if other["type"] != CONDITION]
+        self._store.put({**live, "status": {**status, "conditions": [*others, condition]}})

@@ -28,7 +28,7 @@ _LATER_KINDS = {autoscalers.KIND: compatibility.AUTOSCALERS, "PodDisruptionBudge
 
 
 class Resealing:
-    """Seals objects anew by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered."""
+    """Seals objects again by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered."""
 
     def __init__(
         self,
@@ -47,28 +47,28 @@ class Resealing:
         self._acting = acting
         self._apply = apply
         self._readable: dict[ObjectId, tuple[Digest, tuple[PeerId, ...]]] = {}
-        """Sealed specs that all these home nodes can read."""
+        """For each object, the sealed spec and the home nodes that were last found able to read it."""
 
     async def sync(self) -> None:
         """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
         for row in (row for kind in HOMES_KINDS for row in self._projection.objects(KINDS[kind])):
             if not row.deleting:
                 try:
-                    await self._look(row)
+                    await self._reseal(row)
                 except VeilError as error:
                     log.info("object %s is not sealed to a new home node yet: %s", row.object_id.hex()[:16], error.message)
 
         for row in self._projection.objects(KINDS["Workload"]):
             if not row.deleting:
                 try:
-                    await self._supply(row)
+                    await self._supply_references(row)
                 except VeilError as error:
                     log.info("workload %s cannot get the objects that it refers to: %s", row.object_id.hex()[:16], error.message)
 
-    async def _supply(self, row: ObjectRow) -> None:
-        """What a workload names and was not there when its template was sealed comes with another template.
+    async def _supply_references(self, row: ObjectRow) -> None:
+        """Seals a workload's template again if an object or key that it refers to has appeared, or was replaced.
 
-        Finished work gets none: it would run again.
+        Finished work is skipped, because a new template would run it again.
         """
         envelope = envelope_of(row)
         if envelope is None or not envelope.template or self._acting.of(namespace_of(row.object_id)) != self._mesh.peer_id:
@@ -83,27 +83,27 @@ class Resealing:
         def find(kind: str, name: str) -> Obj | None:
             return self._store.find(kind, envelope.namespace, name)
 
-        lacks = missing(template, objects) if sealed else []
+        absent = missing(template, objects) if sealed else []
         has_new_key = sealed and lacks_variable(template, objects) and not lacks_variable(template, gathered(template, find))
-        if has_new_key or any(find(one.kind, one.name) for one in lacks) or replaced(template, objects, find):
+        if has_new_key or any(find(reference.kind, reference.name) for reference in absent) or replaced(template, objects, find):
             metadata = template.get("metadata") or {}
-            notes = {**(metadata.get("annotations") or {}), SUPPLIED: str(row.generation)}
-            whole = {**template, "metadata": {**metadata, "annotations": notes}}
-            await self._apply(Admitted.of({**live, "spec": {**live["spec"], "template": whole}}), live)
+            annotations = {**(metadata.get("annotations") or {}), SUPPLIED: str(row.generation)}
+            new_template = {**template, "metadata": {**metadata, "annotations": annotations}}
+            await self._apply(Admitted.of({**live, "spec": {**live["spec"], "template": new_template}}), live)
 
-    async def _look(self, row: ObjectRow) -> None:
+    async def _reseal(self, row: ObjectRow) -> None:
         envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
         if envelope is None or self._mesh.peer_id not in homes:
             return
-        sealed = Digest(envelope.template)
-        if self._readable.get(row.object_id) == (sealed, homes):
+        digest = Digest(envelope.template)
+        if self._readable.get(row.object_id) == (digest, homes):
             return
-        readers = await self._contents.readers(envelope, sealed)
+        readers = await self._contents.readers(envelope, digest)
         if readers.issuperset(homes):
-            self._readable[row.object_id] = (sealed, homes)
+            self._readable[row.object_id] = (digest, homes)
             return
         live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
-        needs = _LATER_KINDS.get(envelope.kind)
-        acting = self._acting.among((home for home in homes if home in readers), needs)
+        feature = _LATER_KINDS.get(envelope.kind)
+        acting = self._acting.among((home for home in homes if home in readers), feature)
         if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

@@ -36,8 +36,8 @@ class SealedParts:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ForEpoch:
-    """Holds what is to be kept and named for one epoch. Empty where the envelope's own part serves."""
+class EpochContents:
+    """Holds a workload's contents for one epoch. A part is empty if the one that the envelope names serves that epoch."""
 
     demand: bytes
     resources: bytes = b""
@@ -52,37 +52,37 @@ class ForEpoch:
         return sha256(content) if content else Digest(b"")
 
 
-async def by_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> ForEpoch:
-    """Returns what a home node makes for another epoch.
+async def reshare_as_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> EpochContents:
+    """Makes a workload's demand and key shares for another epoch, on a home node.
 
     Raises Forbidden when this node is no home node of the workload, LimitExceeded for figures that do not fit the epoch.
     """
     key = home_key(parts.resources, identity, parts.life)
-    opened = decode(open_part(parts.resources, key), Resources)
-    demand = await encrypt_demand(opened, parts.object_id, keys, Digest(parts.envelope.resources), key)
+    figures = decode(open_part(parts.resources, key), Resources)
+    demand = await encrypt_demand(figures, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
-    def shared(part: SealedPart | None) -> bytes:
+    def reshare(part: SealedPart | None) -> bytes:
         if part is None or part.epoch == keys.epoch:
             return b""
         return encode(share_key(part, home_key(part, identity, parts.life), keys, parts.life))
 
-    return ForEpoch(demand=demand, resources=shared(parts.resources), template=shared(parts.template))
+    return EpochContents(demand=demand, resources=reshare(parts.resources), template=reshare(parts.template))
 
 
-async def by_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> ForEpoch:
-    """Returns what a winner makes for another epoch.
+async def reseal_as_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> EpochContents:
+    """Makes a workload's demand and sealed parts for another epoch, on a node that runs a replica.
 
     ``binding`` is a replica of the workload's present template that runs here. Raises LimitExceeded.
     """
     figures, key = decode(binding.resources, Resources), new_content_key()
     demand = await encrypt_demand(figures, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
-    def sealed(piece: Piece, plaintext: bytes, key: Secret) -> bytes:
+    def seal(piece: Piece, plaintext: bytes, key: Secret) -> bytes:
         return encode(seal_piece(plaintext, piece, parts.object_id, keys, Homes(parts.homes, parts.life), key))
 
-    template = parts.template is not None and parts.template.epoch != keys.epoch
-    return ForEpoch(
+    needs_template = parts.template is not None and parts.template.epoch != keys.epoch
+    return EpochContents(
         demand=demand,
-        resources=sealed("resources", binding.resources, key),
-        template=sealed("template", binding.template, new_content_key()) if template else b"",
+        resources=seal("resources", binding.resources, key),
+        template=seal("template", binding.template, new_content_key()) if needs_template else b"",
     )

@@ -14,32 +14,32 @@ REVISIONS_KEPT = 10
 
 
 def keep(store: ObjectStore, workload: Obj) -> None:
-    """Notes what ``workload`` runs now, unless that is noted already or not known here."""
+    """Stores the workload's present template as a Revision, unless that exists or this node cannot read the template."""
     metadata, generation = metadata_of(workload), desired_of(workload).generation
     name, namespace = f"{metadata['name']}-{generation}", metadata["namespace"]
-    known = store.find(KIND, namespace, name)
-    if "template" not in workload["spec"] or (known and known["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):
+    existing = store.find(KIND, namespace, name)
+    if "template" not in workload["spec"] or (existing and existing["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):
         return
-    shown = {key: metadata[key] for key in ("name", "namespace", "uid", "labels", "annotations") if key in metadata}
+    kept_metadata = {key: metadata[key] for key in ("name", "namespace", "uid", "labels", "annotations") if key in metadata}
     store.put(
         {
             "apiVersion": workload["apiVersion"],
             "kind": KIND,
             "metadata": {"name": name, "namespace": namespace, "labels": {LABEL_WORKLOAD: metadata["name"]}},
-            "spec": {"revision": generation, "workload": {**workload, "metadata": shown, "status": {}}},
+            "spec": {"revision": generation, "workload": {**workload, "metadata": kept_metadata, "status": {}}},
         }
     )
-    mine = of_workload(store, namespace, metadata["name"])
-    for one in mine:
-        if one["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
-            store.delete(KIND, namespace, one["metadata"]["name"])
-    for one in mine[:-REVISIONS_KEPT]:
-        store.delete(KIND, namespace, one["metadata"]["name"])
+    revisions = of_workload(store, namespace, metadata["name"])
+    for revision in revisions:
+        if revision["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
+            store.delete(KIND, namespace, revision["metadata"]["name"])
+    for revision in revisions[:-REVISIONS_KEPT]:
+        store.delete(KIND, namespace, revision["metadata"]["name"])
 
 
 def of_workload(store: ObjectStore, namespace: str, name: str) -> list[Obj]:
     """Returns the Revisions that are kept of a Workload, the oldest first."""
-    return sorted(store.grouped(KIND, _workload_of).of((namespace, name)), key=lambda one: int(one["spec"]["revision"]))
+    return sorted(store.grouped(KIND, _workload_of).of((namespace, name)), key=lambda revision: int(revision["spec"]["revision"]))
 
 
 def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
@@ -50,8 +50,8 @@ def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
     """Deletes the Revisions of a Workload that is gone."""
-    for one in of_workload(store, namespace, name):
-        store.delete(KIND, namespace, one["metadata"]["name"])
+    for revision in of_workload(store, namespace, name):
+        store.delete(KIND, namespace, revision["metadata"]["name"])
 
 
 def _workload_of(revision: Obj) -> tuple[str, str]:

@@ -53,18 +53,18 @@ class Homes:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sealed:
+class SealedWorkload:
     """Holds contents ready to leave this node, and their digests."""
 
     epoch: Epoch
     resources: bytes
     demand: bytes | None
-    """The encrypted demand; None where this node has no pad for it yet: then it follows (:mod:`veil.objects.demands`)."""
+    """The encrypted demand; None if this node has no pad yet. :mod:`veil.objects.demands` then writes it later."""
     template: bytes | None
 
     @property
     def contents(self) -> list[bytes]:
-        return [one for one in (self.resources, self.demand, self.template) if one is not None]
+        return [content for content in (self.resources, self.demand, self.template) if content is not None]
 
     @property
     def resources_digest(self) -> Digest:
@@ -77,7 +77,7 @@ class Sealed:
 
 async def seal_parts(
     parts: ObjectParts, keys: EpochKeys, homes: Homes, objects: Objects | None = None, *, extensible: bool = False
-) -> Sealed:
+) -> SealedWorkload:
     """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
     ``extensible``: see :mod:`veil.wire.forms`. The demand is made of the figures as a winner will read them from that form.
@@ -89,8 +89,8 @@ async def seal_parts(
     resources = encode(seal_piece(figures, "resources", parts.object_id, keys, homes, key))
     template = None
     if parts.template is not None:
-        beside = {"objects": objects, "images": parts.images}
-        plaintext = encode(Body(spec={"template": parts.template} | {name: what for name, what in beside.items() if what}))
+        extras = {"objects": objects, "images": parts.images}
+        plaintext = encode(Body(spec={"template": parts.template} | {name: value for name, value in extras.items() if value}))
         if len(plaintext) > SEALED_BODY_MAX_BYTES:
             raise LimitExceeded(
                 f"the template takes {len(plaintext)} bytes with the ConfigMaps and Secrets that it names, "
@@ -105,13 +105,13 @@ async def seal_parts(
         if not keys.encryptor.pads_demands:
             raise
         log.info("the demand of %s will be written later: %s", parts.object_id.hex()[:16], error.message)
-    return Sealed(epoch=keys.epoch, resources=resources, demand=demand, template=template)
+    return SealedWorkload(epoch=keys.epoch, resources=resources, demand=demand, template=template)
 
 
 def seal_piece(
     plaintext: bytes,
     piece: Literal["resources", "template"],
-    of: ObjectId,
+    object_id: ObjectId,
     keys: EpochKeys,
     homes: Homes,
     key: Secret,
@@ -121,10 +121,10 @@ def seal_piece(
         plaintext,
         key,
         piece=piece,
-        object_id=of,
+        object_id=object_id,
         epoch=keys.epoch,
         threshold=keys.threshold,
-        shares=_shares(key, of, piece, homes.life, keys),
+        shares=_seal_shares(key, object_id, piece, homes.life, keys),
         homes=homes.peers,
         life=homes.life,
     )
@@ -132,19 +132,19 @@ def seal_piece(
 
 def share_key(part: SealedPart, key: Secret, keys: EpochKeys, life: bytes = b"") -> SealedPart:
     """Returns ``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
-    shares = _shares(key, part.object_id, part.piece, life, keys)
+    shares = _seal_shares(key, part.object_id, part.piece, life, keys)
     return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(shares))
 
 
-def _shares(key: Secret, of: bytes, piece: str, life: bytes, keys: EpochKeys) -> list[bytes]:
+def _seal_shares(key: Secret, object_id: bytes, piece: str, life: bytes, keys: EpochKeys) -> list[bytes]:
     shares = split_secret(key.reveal(), len(keys.committee), keys.threshold)
-    before = share_label(of, piece, life, always=keys.names_shares)
-    return [seal(member, before + share) for member, share in zip(keys.committee, shares, strict=True)]
+    label = share_label(object_id, piece, life, always=keys.names_shares)
+    return [seal(member, label + share) for member, share in zip(keys.committee, shares, strict=True)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ForHomes:
-    """Holds what only home nodes read of a GitSource, ready to leave this node. No key epoch has a part in it."""
+class SealedForHomes:
+    """Holds the parts that only home nodes read: a spec, and a GitSource's record. They depend on no key epoch."""
 
     spec: bytes
     record: bytes | None
@@ -154,15 +154,15 @@ class ForHomes:
         return [self.spec, *([self.record] if self.record is not None else [])]
 
 
-def seal_for_homes(parts: ObjectParts, homes: Homes) -> ForHomes:
+def seal_for_homes(parts: ObjectParts, homes: Homes) -> SealedForHomes:
     """Seals the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
     assert parts.template is not None
     spec = seal_to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)
     record = seal_to_homes(Body(spec=parts.record), "resources", parts.object_id, homes) if parts.record else None
-    return ForHomes(spec=spec, record=record)
+    return SealedForHomes(spec=spec, record=record)
 
 
-def seal_to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId, homes: Homes) -> bytes:
+def seal_to_homes(body: Body, piece: Literal["resources", "template"], object_id: ObjectId, homes: Homes) -> bytes:
     """Returns a part that only ``homes`` open. Raises LimitExceeded."""
     plaintext = encode(body)
     if len(plaintext) > SEALED_BODY_MAX_BYTES:
@@ -172,11 +172,13 @@ def seal_to_homes(body: Body, piece: Literal["resources", "template"], of: Objec
         )
     key = new_content_key()
     return encode(
-        make_part(plaintext, key, piece=piece, object_id=of, epoch=0, threshold=1, shares=(), homes=homes.peers, life=homes.life)
+        make_part(
+            plaintext, key, piece=piece, object_id=object_id, epoch=0, threshold=1, shares=(), homes=homes.peers, life=homes.life
+        )
     )
 
 
-async def encrypt_demand(resources: Resources, of: ObjectId, keys: EpochKeys, part: Digest, key: Secret) -> bytes:
+async def encrypt_demand(resources: Resources, object_id: ObjectId, keys: EpochKeys, part: Digest, key: Secret) -> bytes:
     """Returns the encoded Demand of one replica; ``part`` is the digest of the sealed part that the workload names.
 
     ``key`` is the content key of the figures as they are sealed for this epoch's committee: a winner that is given it can
@@ -187,12 +189,12 @@ async def encrypt_demand(resources: Resources, of: ObjectId, keys: EpochKeys, pa
             raise FheUnavailable(
                 "this node has no pads yet, and needs one to encrypt a demand in this key epoch", hint="try again shortly"
             )
-        vector = await make_padded(resources, of, part, key, keys.encryptor, keys.pads)
-        return encode(Demand(object_id=of, epoch=keys.epoch, resources=part, vector=vector))
-    return await asyncio.to_thread(demand_of, resources, of, keys.encryptor, part, key)
+        vector = await make_padded(resources, object_id, part, key, keys.encryptor, keys.pads)
+        return encode(Demand(object_id=object_id, epoch=keys.epoch, resources=part, vector=vector))
+    return await asyncio.to_thread(demand_of, resources, object_id, keys.encryptor, part, key)
 
 
-def demand_of(resources: Resources, of: ObjectId, encryptor: Encryptor, part: Digest, key: Secret) -> bytes:
-    """Encrypts as :func:`encrypt_demand` does in epochs whose demands are no pads; it takes a core for some milliseconds."""
+def demand_of(resources: Resources, object_id: ObjectId, encryptor: Encryptor, part: Digest, key: Secret) -> bytes:
+    """Returns the encoded Demand for an epoch without pads. It takes a core for some milliseconds."""
     vector = encryptor.demand(resources.total(), key.reveal())
-    return encode(Demand(object_id=of, epoch=encryptor.epoch, resources=part, vector=vector))
+    return encode(Demand(object_id=object_id, epoch=encryptor.epoch, resources=part, vector=vector))

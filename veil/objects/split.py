@@ -68,9 +68,9 @@ class ObjectParts:
     resources: Resources | None = None
     """The exact figures, to be sealed. None for kinds that run nothing."""
     images: dict[str, str] = field(default_factory=dict)
-    """What tags of the sealed template stand for: see :mod:`veil.agent.plan.builds`. Only a writer knows."""
+    """The digests of the sealed template's image tags (:mod:`veil.agent.plan.builds`). The writer fills them in."""
     template: Obj | None = None
-    """What is to be sealed besides, when confidential: the template without its figures. For HOMES_KINDS it is the whole spec."""
+    """A confidential workload's template without its figures, or the whole spec of one of HOMES_KINDS. It gets sealed."""
     record: Obj | None = None
     """What was applied from a GitSource, to be sealed as its spec is. None as long as nothing was."""
     notes: ObjectNotes | None = None
@@ -100,11 +100,11 @@ def split(obj: Obj) -> ObjectParts:
             return replace(parts, steering=claim_steering(obj))
         return replace(parts, record=record_of(obj) or None)
     if "template" not in spec:
-        where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
+        row_id = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
         rest = {key: value for key, value in spec.items() if key != organisations.FIELD}
         rules = PlacementRules(organisations=organisations.as_bytes(spec.get(organisations.FIELD, ())))
         body = Body(spec=rest) if rest else None
-        return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body, rules=rules)
+        return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=row_id, labels=labels, body=body, rules=rules)
     template, resources = without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
@@ -132,9 +132,12 @@ def split(obj: Obj) -> ObjectParts:
 
 
 def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[Obj, Resources]:
-    """Returns a copy of the template and its figures apart. Requests that only repeat what was reserved are not the author's."""
+    """Returns a copy of the template without resources, and the resources.
+
+    With ``was_reserved_only``, requests that equal the reserved figures were filled in by a node, and do not count as written.
+    """
     written = written_in(template)
-    figures = {one["name"]: _figures(written[one["name"]]) for one in lasting(template)}
+    figures = {container["name"]: _figures(written[container["name"]]) for container in lasting(template)}
     if was_reserved_only and written == reserved_in(template):
         written = {}
     data_bytes = sum(parse_bytes(volume["claim"]["size"]) for volume in template.get("volumes", ()) if "claim" in volume)
@@ -156,13 +159,13 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         return deepcopy(template) if template else {}
     public = deepcopy(body.spec) if body else {}
     if envelope.kind != "Workload":
-        public.pop(organisations.FIELD, None)  # only the envelope's count
+        public.pop(organisations.FIELD, None)  # only the envelope's list is valid
         return public | ({organisations.FIELD: organisations.as_texts(envelope.organisations)} if envelope.organisations else {})
     placement: Obj = {"policy": envelope.policy, "antiAffinity": envelope.anti_affinity and not envelope.steering.every_node}
     if envelope.region:
         placement["region"] = envelope.region
-    known = public.get("template") if template is None else deepcopy(template)
-    selector = {name: value for name, value in envelope.selected_labels.items() if name not in selecting(known or {})}
+    known_template = public.get("template") if template is None else deepcopy(template)
+    selector = {name: value for name, value in envelope.selected_labels.items() if name not in selecting(known_template or {})}
     if selector:
         placement["nodeSelector"] = selector
     if envelope.vouched_labels:
@@ -176,13 +179,16 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         "placement": placement,
         "strategy": public.get("strategy", dict(DEFAULT_STRATEGY)),
     }
-    if known is not None:
-        spec["template"] = known if resources is None else with_resources(known, _shown(resources))
+    if known_template is not None:
+        spec["template"] = known_template if resources is None else with_resources(known_template, _resources_to_show(resources))
     return with_rules(spec, envelope)
 
 
-def _shown(resources: Resources) -> ByContainer:
-    """Returns what was written, if that is known and says what is reserved: a writer can seal any text beside the figures."""
+def _resources_to_show(resources: Resources) -> ByContainer:
+    """Returns the resources as their author wrote them if they match the reserved figures, and else those figures.
+
+    The check is needed because a writer can seal any text beside the figures.
+    """
     with suppress(InvalidInput, KeyError):
         derived = {name: _figures(written) for name, written in resources.written.items()}
         if all(derived[name] == figures for name, figures in resources.containers.items()):

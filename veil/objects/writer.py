@@ -1,9 +1,9 @@
 """Writes a valid object, or a node's cordon, to the chain: seals it, stores its parts on other members, signs, and waits.
 
 The order is what makes it safe. Contents are on another member before the chain names them. An update is anchored before its
-demand, because a demand that a refused update left behind would take the place of the one that still holds; a new object has
-no other, so that both leave together. A change that leaves the template alone keeps its sealed parts, and with them its
-demand: scaling needs no new ciphertext and no key.
+demand, because the demand of a refused update would replace the valid one. A new object has no demand yet, so both are sent
+together. A change that leaves the template alone keeps its sealed parts, and with them its demand: scaling needs no new
+ciphertext and no key.
 """
 
 import asyncio
@@ -43,11 +43,11 @@ from veil.objects.demands import Demands
 from veil.objects.enveloping import Enveloping
 from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.objects.metadata.owners import row_of
-from veil.objects.metadata.sharing import NotedEnvelope, Sharing, carried_over, has_only_annotations, steered
+from veil.objects.metadata.sharing import NotedEnvelope, Sharing, carry_over_metadata, has_only_annotations, with_steering
 from veil.objects.namespaces import Namespaces
-from veil.objects.naming import named
-from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
-from veil.objects.sealing import EpochKeys, ForHomes, Homes, Sealed, seal_for_homes, seal_parts
+from veil.objects.naming import names_in_errors
+from veil.objects.outcomes import SILENCE_MAX_S, ReadBack, before_sending, while_sending
+from veil.objects.sealing import EpochKeys, Homes, SealedForHomes, SealedWorkload, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
 from veil.store.envelopes import envelope_of
@@ -65,10 +65,10 @@ from veil.wire.policy import least_version_in
 log = logging.getLogger(__name__)
 
 BuildsOf = Callable[[str, Obj, Contents, bool], Awaitable[dict[str, str]]]
-"""What the tags in a template of a namespace stand for, with the contents that it names, and whether it is confidential."""
+"""Resolves a template's image tags. It gets the namespace, the template, the objects that it names, and ``confidential``."""
 
 
-async def _not_known(namespace: str, template: Obj, contents: Contents, confidential: bool) -> dict[str, str]:
+async def _no_builds(namespace: str, template: Obj, contents: Contents, confidential: bool) -> dict[str, str]:
     return {}
 
 
@@ -79,9 +79,9 @@ class WriterLookups:
     acting: ActingHome
     keys: Callable[[], EpochKeys | None]
     """Returns the active epoch's keys; None while there are none."""
-    concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda where: ()
+    concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda row_id: ()
     """Returns the nodes that hear of a write ahead of its block (:mod:`veil.objects.announcing`)."""
-    builds: BuildsOf = _not_known
+    builds: BuildsOf = _no_builds
     """Returns what a template's tags stand for (:mod:`veil.agent.plan.builds`)."""
     next_generation: Callable[[ObjectRow], int] = lambda row: row.generation + 1
     """Returns the generation that an object's next change gets; a state channel skips some."""
@@ -118,7 +118,7 @@ class ChainWriter:
         self._sharing = Sharing(mesh=mesh, projection=projection, store=store, contents=SealedParts(mesh, identity, projection))
         self.copies = Copies(mesh, self._random)
         """The copies of contents, for the node's loop that completes them."""
-        self._sight = Sight(chain, projection, silence_s=silence_max_s)
+        self._read_back = ReadBack(chain, projection, silence_s=silence_max_s)
         self.demands = Demands(
             identity=identity,
             objects=self._objects,
@@ -152,50 +152,50 @@ class ChainWriter:
         if wanted.parts.kind == "Namespace":
             wanted = self._with_defaults(wanted, live)
             self._namespaces.check(wanted.spec)
-        what = f"{wanted.parts.kind} {_named(wanted.parts.namespace, wanted.parts.name)}"
-        kind, (row, before) = KINDS[wanted.parts.kind], self._before(wanted.parts, live)
-        with unsent(what):
+        subject = f"{wanted.parts.kind} {_full_name(wanted.parts.namespace, wanted.parts.name)}"
+        kind, (row, before) = KINDS[wanted.parts.kind], self._read_current(wanted.parts, live)
+        with before_sending(subject):
             if wanted.parts.kind == "Namespace" and self._chain.standstill:  # before copies wait for silent members
                 raise self._chain.standstill.refusal()
             self._enveloping.check(wanted, live)
             outcome = _lasting_outcome(wanted, live)
             wanted = await self._with_builds(wanted, live, before)
             parts, spec = wanted.parts, wanted.spec
-            self._announcing.tell(parts.object_id)
+            self._announcing.announce_write(parts.object_id)
             homes = self._homes(parts.namespace)
-            self.copies.receivers(homes)  # there are some, or nothing is begun
+            self.copies.receivers(homes)  # fails early if no member can keep a copy
             readers = Homes(homes, self._projection.life(parts.object_id).name)
             sealed = await self._seal(wanted, live, before, readers)
             body = _encode_body(parts.body)
-            private = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
-            secret = sealed or private
-            envelope = self._envelope(parts, before, secret, body)
+            for_homes = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
+            secret = sealed or for_homes
+            envelope = self._make_envelope(parts, before, secret, body)
             if outcome and row:
-                envelope = await self._still_finished(envelope, before, row, outcome)
-            envelope = carried_over(envelope, before)
-            noted = await self._sharing.noted(envelope, parts.notes, live, self._readers(envelope, spec), insists=False)
+                envelope = await self._with_outcome(envelope, before, row, outcome)
+            envelope = carry_over_metadata(envelope, before)
+            noted = await self._sharing.attach_notes(envelope, parts.notes, live, self._readers(envelope, spec), insists=False)
             if parts.kind == "PersistentVolumeClaim":
                 noted = noted._replace(envelope=self._enveloping.with_size(noted.envelope, parse_bytes(size_of(spec))))
-            noted, (data, annex) = await self._fitted(noted, before, insists=False)
+            noted, (data, annex) = await self._encode_to_fit(noted, before, insists=False)
             contents = [*filter(None, (body, annex, noted.content)), *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
         expected = row.generation if row else Generation(0)
         finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
-        with named(parts.namespace, parts.name):
-            with sent(what):
-                generation, demanded = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
-            self._announcing.written(parts.object_id)
+        with names_in_errors(parts.namespace, parts.name):
+            with while_sending(subject):
+                generation, has_demand = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
+            self._announcing.announce_block(parts.object_id)
             if parts.kind == "Namespace":
-                with sent(f"the list of home nodes and rights of {what}"):
+                with while_sending(f"the list of home nodes and rights of {subject}"):
                     await self._namespaces.anchor(parts.name, spec, (live or {}).get("spec") or {})
-        seen = await self._await_generation(what, wanted, generation, sealed if demanded else None)
-        log.info("anchored %s, generation %d", what, generation)
+        new_row = await self._await_generation(subject, wanted, generation, sealed if has_demand else None)
+        log.info("anchored %s, generation %d", subject, generation)
         if live is not None and parts.kind == "Workload" and runs_again(live, spec):
             remark(f"Job {parts.name} had finished, and runs again because its pod template has changed")
         withheld = ["resources"] if sealed is None and "resources" in withheld_from(live) else []
         envelope = decode(data, Envelope).with_annex(decode(annex, Annex)) if annex else decode(data, Envelope)
         written = with_spec(
-            replace(seen, generation=generation),
+            replace(new_row, generation=generation),
             envelope,
             spec,
             live,
@@ -203,7 +203,7 @@ class ChainWriter:
             record=parts.record,
             resources=parts.resources,
         )
-        written = with_metadata(written, seen, envelope, noted.notes)
+        written = with_metadata(written, new_row, envelope, noted.notes)
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
         if parts.kind == "Namespace" and envelope.steering.notes and shown_digest(written["metadata"]) == envelope.steering.notes:
@@ -214,79 +214,81 @@ class ChainWriter:
 
     async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         """Anchors new notes alone, see :class:`veil.api.ports.ObjectWriter`. It needs no key epoch, and opens no spec."""
-        row, before = self._before(_parts_of(live), live)
+        row, before = self._read_current(_parts_of(live), live)
         if row is None or before is None or row.deleting:
             return live
-        noted = await self._sharing.noted(before, notes, live, self._readers(before, live["spec"]), insists=insists)
-        return await self._steer(live, noted, insists=insists)
+        noted = await self._sharing.attach_notes(before, notes, live, self._readers(before, live["spec"]), insists=insists)
+        return await self._write_steering(live, noted, insists=insists)
 
     async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         """Marks an object as deleted if it has to wait, see :class:`veil.api.ports.ObjectWriter`."""
         row = row_of(obj, self._projection)
         before = envelope_of(row) if row is not None and not row.deleting else None
-        marked = self._sharing.marked(before, obj, cascade, grace_s) if before is not None else None
-        return None if marked is None else await self._steer(obj, NotedEnvelope(marked))
+        marked = self._sharing.mark_deleted(before, obj, cascade, grace_s) if before is not None else None
+        return None if marked is None else await self._write_steering(obj, NotedEnvelope(marked))
 
     async def spare(self, obj: Obj) -> bool:
         """Takes back a deletion that :meth:`defer` has marked, and the object's owners. False if there is no such deletion."""
-        row, before = self._before(_parts_of(obj), obj)
+        row, before = self._read_current(_parts_of(obj), obj)
         if row is None or before is None or row.deleting or not before.steering.deleted_at:
             return False
         notes = structs.replace(notes_of(obj), references=[], owners={})
-        envelope = steered(before, deleted_at=0, cascade="", stopping=False)
-        await self._steer(obj, await self._sharing.noted(envelope, notes, obj, self._readers(before, obj["spec"]), insists=True))
+        envelope = with_steering(before, deleted_at=0, cascade="", stopping=False)
+        await self._write_steering(
+            obj, await self._sharing.attach_notes(envelope, notes, obj, self._readers(before, obj["spec"]), insists=True)
+        )
         return True
 
-    async def _steer(self, live: Obj, noted: NotedEnvelope, *, insists: bool = False) -> Obj:
+    async def _write_steering(self, live: Obj, noted: NotedEnvelope, *, insists: bool = False) -> Obj:
         """Anchors an envelope that differs only in notes and deletion, and stores the object ahead of the reader."""
         parts = _parts_of(live)
-        (row, before), what = self._before(parts, live), f"{parts.kind} {_named(parts.namespace, parts.name)}"
+        (row, before), subject = self._read_current(parts, live), f"{parts.kind} {_full_name(parts.namespace, parts.name)}"
         if row is None or noted.envelope == before:
             return live
-        with unsent(what):
-            if (lists := await fetch_annex(self._mesh, noted.envelope)) is not None:
-                noted = noted._replace(envelope=noted.envelope.with_annex(lists))
-            noted, (data, annex) = await self._fitted(noted, before, insists=insists)
-            self._announcing.tell(row.object_id)
+        with before_sending(subject):
+            if (old_annex := await fetch_annex(self._mesh, noted.envelope)) is not None:
+                noted = noted._replace(envelope=noted.envelope.with_annex(old_annex))
+            noted, (data, annex) = await self._encode_to_fit(noted, before, insists=insists)
+            self._announcing.announce_write(row.object_id)
             if contents := [*filter(None, (annex, noted.content))]:
                 await self.copies.keep(contents, self._homes(parts.namespace or parts.name))
-            bits = (await self._chain.object_state(row.kind, row.object_id)).finalizers if parts.kind == "GitSource" else 0
-        with named(parts.namespace, parts.name), sent(what):
-            generation = await self._objects.apply_object(row.kind, row.object_id, row.generation, data, finalizers=bits)
-        self._announcing.written(row.object_id)
-        await self._sight.wait(
-            f"{what} is stored on the chain as generation {generation}",
+            finalizers = (await self._chain.object_state(row.kind, row.object_id)).finalizers if parts.kind == "GitSource" else 0
+        with names_in_errors(parts.namespace, parts.name), while_sending(subject):
+            generation = await self._objects.apply_object(row.kind, row.object_id, row.generation, data, finalizers=finalizers)
+        self._announcing.announce_block(row.object_id)
+        await self._read_back.wait(
+            f"{subject} is stored on the chain as generation {generation}",
             lambda: self._is_gone(row.kind, row.object_id, Generation(generation - 1)),
         )
 
-        def steered_so(obj: Obj) -> Obj:
+        def with_new_metadata(obj: Obj) -> Obj:
             return with_metadata(
                 {**obj, "metadata": obj["metadata"] | {"generation": generation}}, row, noted.envelope, noted.notes
             )
 
-        shown = self._store.find(parts.kind, parts.namespace, parts.name)
-        if shown is not None and shown["metadata"].get("generation") == row.generation:
-            return self._store.put(steered_so(shown))
-        return steered_so(live)
+        stored = self._store.find(parts.kind, parts.namespace, parts.name)
+        if stored is not None and stored["metadata"].get("generation") == row.generation:
+            return self._store.put(with_new_metadata(stored))
+        return with_new_metadata(live)
 
-    async def _fitted(
+    async def _encode_to_fit(
         self, noted: NotedEnvelope, before: Envelope | None, *, insists: bool
     ) -> tuple[NotedEnvelope, WrittenEnvelope]:
-        """Returns the envelope's bytes. Annotations give way to an object that fits only without their digest."""
+        """Encodes the envelope. If it is too large with the digest of mere annotations, these stay on this node."""
         try:
             return noted, await self._enveloping.write(noted.envelope, before)
         except LimitExceeded:
             if insists or not has_only_annotations(noted.envelope.steering):
                 raise
-        plain = steered(noted.envelope, notes=b"")
+        plain = with_steering(noted.envelope, notes=b"")
         written = await self._enveloping.write(plain, before)
         remark("only this node has the annotations, because the public envelope is full: shorten names or selectors")
         return NotedEnvelope(plain), written
 
     def _readers(self, envelope: Envelope, spec: Obj) -> Homes:
         """Returns the nodes that read an object's notes. The registry learns a Namespace's home nodes after its envelope."""
-        wished = spec.get("homePeers", ()) if envelope.kind == "Namespace" else ()
-        peers = tuple(map(parse_peer_id, wished)) or self._homes(envelope.namespace or envelope.name)
+        requested = spec.get("homePeers", ()) if envelope.kind == "Namespace" else ()
+        peers = tuple(map(parse_peer_id, requested)) or self._homes(envelope.namespace or envelope.name)
         return Homes(peers, self._projection.life(envelope.object_id).name)
 
     async def create_pool(self, pool: Envelope, resources: Resources) -> None:
@@ -298,15 +300,13 @@ class ChainWriter:
             kind=pool.kind, namespace=pool.namespace, name=pool.name, object_id=pool.object_id, resources=resources
         )
         sealed = await seal_parts(parts, keys, Homes(homes, self._projection.life(pool.object_id).name), extensible=True)
-        self._announcing.tell(pool.object_id)
+        self._announcing.announce_write(pool.object_id)
         await self.copies.keep(sealed.contents, homes)
         data, _ = await self._enveloping.write(structs.replace(pool, resources=sealed.resources_digest), None)
         await self._anchor(KINDS[pool.kind], pool.object_id, Generation(0), data, sealed, 0)
-        self._announcing.written(pool.object_id)
+        self._announcing.announce_block(pool.object_id)
 
-    async def _still_finished(
-        self, envelope: Envelope, before: Envelope | None, row: ObjectRow, outcome: WorkOutcome
-    ) -> Envelope:
+    async def _with_outcome(self, envelope: Envelope, before: Envelope | None, row: ObjectRow, outcome: WorkOutcome) -> Envelope:
         """Returns ``envelope`` with the record of a finished Job, for the template generation that it is going to have."""
         data, _ = await self._enveloping.write(envelope, before)
         is_same = same_template(row.envelope, data)
@@ -318,31 +318,30 @@ class ChainWriter:
     def _show_with_record(self, written: Obj) -> None:
         """Stores a Workload ahead of the reader. Its caller would store the new spec with the old record, which starts a run."""
         metadata = metadata_of(written)
-        shown = self._store.find("Workload", metadata["namespace"], metadata["name"])
-        if shown is not None and shown["metadata"]["generation"] < metadata["generation"]:
+        stored = self._store.find("Workload", metadata["namespace"], metadata["name"])
+        if stored is not None and stored["metadata"]["generation"] < metadata["generation"]:
             self._store.put(written)
 
     async def _anchor(
-        self, kind: int, where: ObjectId, expected: Generation, data: bytes, sealed: Sealed | None, finalizers: int
+        self, kind: int, row_id: ObjectId, expected: Generation, data: bytes, sealed: SealedWorkload | None, finalizers: int
     ) -> tuple[Generation, bool]:
-        """Anchors the object, and its demand unless that of before holds, or it follows.
+        """Anchors the object, and the demand in ``sealed`` if there is one.
 
-        Also returns whether there is a demand to be seen.
-
-        Raises what keeps the object from the chain. Without its demand the change still counts, and a home node completes it.
+        Returns the generation, and whether a demand was anchored. Only a failure to anchor the object raises: a home node writes
+        a missing demand later.
         """
         if sealed is None or sealed.demand is None:
-            return await self._objects.apply_object(kind, where, expected, data, finalizers=finalizers), False
+            return await self._objects.apply_object(kind, row_id, expected, data, finalizers=finalizers), False
         demand = DemandEnvelope(
-            object_id=where, epoch=sealed.epoch, resources=sealed.resources_digest, demand=sha256(sealed.demand)
+            object_id=row_id, epoch=sealed.epoch, resources=sealed.resources_digest, demand=sha256(sealed.demand)
         )
         if not expected:
-            return await self._create(kind, where, data, demand)
-        generation = await self._objects.apply_object(kind, where, expected, data)
-        return generation, await self._add(demand)
+            return await self._create(kind, row_id, data, demand)
+        generation = await self._objects.apply_object(kind, row_id, expected, data)
+        return generation, await self._add_demand(demand)
 
-    async def _add(self, demand: DemandEnvelope) -> bool:
-        """Anchors the demand of an object that is on the chain; True if it is there, too."""
+    async def _add_demand(self, demand: DemandEnvelope) -> bool:
+        """Anchors the demand of an object that is on the chain. Returns False, with a warning, if that fails."""
         try:
             await self.demands.anchor(demand)
         except (Unavailable, Refused) as error:
@@ -351,62 +350,64 @@ class ChainWriter:
             return False
         return True
 
-    async def _create(self, kind: int, where: ObjectId, data: bytes, demand: DemandEnvelope) -> tuple[Generation, bool]:
+    async def _create(self, kind: int, row_id: ObjectId, data: bytes, demand: DemandEnvelope) -> tuple[Generation, bool]:
         """Sends a new object and its demand at the same time. The demand of one that is refused is taken back."""
-        made, beside = await asyncio.gather(
-            self._objects.apply_object(kind, where, Generation(0), data), self.demands.create(demand), return_exceptions=True
+        object_result, demand_result = await asyncio.gather(
+            self._objects.apply_object(kind, row_id, Generation(0), data), self.demands.create(demand), return_exceptions=True
         )
-        if isinstance(made, BaseException):
-            if isinstance(made, Refused) and not isinstance(beside, BaseException):
-                await self.demands.take_back(demand, beside)
-            raise made
-        if isinstance(beside, VeilError):
-            return made, await self._add(demand)
-        if isinstance(beside, BaseException):
-            raise beside
-        return made, True
+        if isinstance(object_result, BaseException):
+            if isinstance(object_result, Refused) and not isinstance(demand_result, BaseException):
+                await self.demands.take_back(demand, demand_result)
+            raise object_result
+        if isinstance(demand_result, VeilError):
+            return object_result, await self._add_demand(demand)
+        if isinstance(demand_result, BaseException):
+            raise demand_result
+        return object_result, True
 
     async def delete(self, obj: Obj, *, waits: bool = False) -> bool:
         """Deletes an object, see :class:`veil.api.ports.ObjectWriter`. A workload's demands go with it.
 
         With ``waits`` the object first gets a finalizer, and so stays until :meth:`release`.
         """
-        metadata, kind, where = metadata_of(obj), KINDS[obj["kind"]], _object_id(obj)
+        metadata, kind, row_id = metadata_of(obj), KINDS[obj["kind"]], _object_id(obj)
         name, namespace = metadata["name"], metadata.get("namespace", "")
-        row = self._projection.object(kind, where)
+        row = self._projection.object(kind, row_id)
         if row is None:
-            raise NotFound(f"{obj['kind']} {_named(namespace, name)} is not on the chain", hint="it was deleted meanwhile")
+            raise NotFound(f"{obj['kind']} {_full_name(namespace, name)} is not on the chain", hint="it was deleted meanwhile")
         if row.deleting or await self.defer(obj, "") is not None:
             return False
-        self._announcing.tell(where)
-        what = f"{obj['kind']} {_named(namespace, name)}"
-        generation = await self._give_finalizer(row, what, namespace, name) if waits else row.generation
-        with named(namespace, name), sent(what, "deleted"):
-            await self._objects.delete_object(kind, where, generation)
+        self._announcing.announce_write(row_id)
+        subject = f"{obj['kind']} {_full_name(namespace, name)}"
+        generation = await self._give_finalizer(row, subject, namespace, name) if waits else row.generation
+        with names_in_errors(namespace, name), while_sending(subject, "deleted"):
+            await self._objects.delete_object(kind, row_id, generation)
         if obj["kind"] == "Workload":
-            await self.demands.remove(where)
-        await self._sight.wait(f"{what} is deleted on the chain", lambda: self._is_gone(kind, where, generation))
-        log.info("deleted %s", what)
-        left = self._projection.object(kind, where)
-        return left is None or not left.deleting
+            await self.demands.remove(row_id)
+        await self._read_back.wait(f"{subject} is deleted on the chain", lambda: self._is_gone(kind, row_id, generation))
+        log.info("deleted %s", subject)
+        remaining = self._projection.object(kind, row_id)
+        return remaining is None or not remaining.deleting
 
-    async def _give_finalizer(self, row: ObjectRow, what: str, namespace: str, name: str) -> Generation:
-        with named(namespace, name), sent(what, "deleted"):
+    async def _give_finalizer(self, row: ObjectRow, subject: str, namespace: str, name: str) -> Generation:
+        with names_in_errors(namespace, name), while_sending(subject, "deleted"):
             generation = await self._objects.apply_object(
                 row.kind, row.object_id, row.generation, row.envelope, finalizers=finalizer.BIT
             )
-        await self._sight.wait(f"{what} has its finalizer", lambda: self._projection.object(row.kind, row.object_id) != row)
+        await self._read_back.wait(
+            f"{subject} has its finalizer", lambda: self._projection.object(row.kind, row.object_id) != row
+        )
         return generation
 
     async def release(self, obj: Obj) -> None:
         """Removes the finalizer of an object that is being deleted, see :class:`veil.api.ports.ObjectWriter`."""
-        kind, where = KINDS[obj["kind"]], _object_id(obj)
-        row = self._projection.object(kind, where)
+        kind, row_id = KINDS[obj["kind"]], _object_id(obj)
+        row = self._projection.object(kind, row_id)
         if row is None or not row.deleting:
             return
-        await self._chain.remove_finalizer(kind, where, finalizer.BIT)
-        what = f"{obj['kind']} {_named(obj['metadata'].get('namespace', ''), obj['metadata']['name'])}"
-        await self._sight.wait(f"{what} is released on the chain", lambda: self._projection.object(kind, where) != row)
+        await self._chain.remove_finalizer(kind, row_id, finalizer.BIT)
+        subject = f"{obj['kind']} {_full_name(obj['metadata'].get('namespace', ''), obj['metadata']['name'])}"
+        await self._read_back.wait(f"{subject} is released on the chain", lambda: self._projection.object(kind, row_id) != row)
 
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
         """Cordons or uncordons a node, see :class:`veil.api.ports.ObjectWriter`.
@@ -425,34 +426,36 @@ class ChainWriter:
                 f"you are at {own.name}, whose operator may not {'cordon or drain' if unschedulable else 'uncordon'} {row.name}",
                 hint=f"the operator of {row.name} runs this command, with that node's kubeconfig or --dir",
             ) from error
-        await self._sight.wait(f"{node['metadata']['name']} is {wanted.name} on the chain", lambda: self._is_now(peer, wanted))
+        await self._read_back.wait(
+            f"{node['metadata']['name']} is {wanted.name} on the chain", lambda: self._has_status(peer, wanted)
+        )
 
-    def _is_now(self, peer: PeerId, wanted: NodeStatus) -> bool:
+    def _has_status(self, peer: PeerId, wanted: NodeStatus) -> bool:
         row = self._projection.node(peer)
         return row is not None and row.status == wanted
 
-    def _before(self, parts: ObjectParts, live: Obj | None) -> tuple[ObjectRow | None, Envelope | None]:
+    def _read_current(self, parts: ObjectParts, live: Obj | None) -> tuple[ObjectRow | None, Envelope | None]:
         """Returns the object as the chain has it.
 
-        Raises WireInvalid when this version cannot read it, Conflict when the caller decided on another state than that.
+        Raises WireInvalid when this version cannot read it, Conflict when ``live`` has another generation.
         """
         row = self._projection.object(KINDS[parts.kind], parts.object_id)
         envelope = decode(row.envelope, Envelope) if row else None
-        what = f"{parts.kind} {_named(parts.namespace, parts.name)}"
-        seen = live["metadata"].get("generation", 0) if live else 0
-        if (row.generation if row else 0) != seen:
+        subject = f"{parts.kind} {_full_name(parts.namespace, parts.name)}"
+        live_generation = live["metadata"].get("generation", 0) if live else 0
+        if (row.generation if row else 0) != live_generation:
             raise Conflict.overtaken(
-                f"{what} is at generation {row.generation if row else 0} on the chain, this node shows {seen}",
+                f"{subject} is at generation {row.generation if row else 0} on the chain, this node shows {live_generation}",
                 hint="another client changed it: try again in a moment",
             )
         return row, envelope
 
-    async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Homes) -> Sealed | None:
-        """Returns the secret parts sealed anew; None when there are none, or those of before still hold."""
+    async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Homes) -> SealedWorkload | None:
+        """Seals the secret parts. Returns None if there are none, or if the previous ones stay valid."""
         if wanted.parts.resources is None:
             return None
         keys = self._keys()
-        if before is not None and live is not None and self._keeps(wanted, live, before):
+        if before is not None and live is not None and self._keeps_sealed_parts(wanted, live, before):
             return None
         if keys is None:
             raise FheUnavailable(
@@ -460,26 +463,26 @@ class ChainWriter:
                 hint="a node needs a moment to accept new keys; `veil doctor` says what it waits for, or who has to make them",
             )
         data_bytes = room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
-        contents = self._contents(wanted.parts)
+        contents = self._referenced_contents(wanted.parts)
         needs = with_contents(wanted.parts.resources.needs, contents)
         parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes, needs=needs))
         return await seal_parts(parts, keys, homes, contents, extensible=self._enveloping.extensible)
 
-    def _contents(self, parts: ObjectParts) -> Contents:
+    def _referenced_contents(self, parts: ObjectParts) -> Contents:
         """Returns the contents of the objects that a sealed template names."""
         return gathered(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
     async def _with_builds(self, wanted: Admitted, live: Obj | None, before: Envelope | None) -> Admitted:
-        """Adds what a workload's tags stand for: found out once for each template, so that all its replicas run the same."""
+        """Adds the digests of a workload's image tags. They are resolved once for each template, so all replicas run the same."""
         parts = wanted.parts
         if parts.resources is None:
             return wanted
         public, is_trial = None if parts.template is not None else parts.body, parts.rules.get("trial", False)
-        if before is None or live is None or not self._keeps(wanted, live, before):
+        if before is None or live is None or not self._keeps_sealed_parts(wanted, live, before):
             template = wanted.spec["template"]
             if is_trial and parts.datasets:  # its template names no image, and sites go by those of the original
                 template = {"containers": [{"image": image} for image in parts.resources.needs.images]}
-            images = await self._builds(parts.namespace, template, self._contents(parts), public is None)
+            images = await self._builds(parts.namespace, template, self._referenced_contents(parts), public is None)
         elif public is not None and before.body:
             images = decode(await self._mesh.get(Digest(before.body)), Body, max_bytes=BODY_MAX_BYTES).spec.get("images") or {}
         else:
@@ -493,55 +496,59 @@ class ChainWriter:
             return Admitted(replace(parts, images=images), wanted.spec)
         return Admitted(replace(parts, body=Body(spec=public.spec | {"images": images})), wanted.spec)
 
-    def _keeps(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
-        """True if the sealed parts of before are also those of the new generation, whatever epoch they were sealed in.
+    def _keeps_sealed_parts(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
+        """True if the new generation keeps the previous sealed parts, whatever epoch they were sealed in.
 
-        What the present epoch lacks of them is added outside the generation (:mod:`veil.objects.demands`): a key rotation and a
-        change of replicas after it are no rollout.
+        Key shares for the present epoch are added outside the generation (:mod:`veil.objects.demands`), so scaling after a key
+        rotation causes no rollout.
         """
         parts, template = wanted.parts, wanted.spec["template"]
-        same = template == live["spec"].get("template")
-        same = same and bool(before.template) == (parts.template is not None)
-        unknown = "resources" in withheld_from(live)
-        states = any(container.get("resources") for container in lasting(template))
-        if unknown and not same and not states:
+        is_same = template == live["spec"].get("template")
+        is_same = is_same and bool(before.template) == (parts.template is not None)
+        are_withheld = "resources" in withheld_from(live)
+        has_resources = any(container.get("resources") for container in lasting(template))
+        if are_withheld and not is_same and not has_resources:
             raise Forbidden(
-                f"this node cannot read the resources of Workload {_named(parts.namespace, parts.name)}, so it cannot seal "
+                f"this node cannot read the resources of Workload {_full_name(parts.namespace, parts.name)}, so it cannot seal "
                 "them with another template",
                 hint="ask one of the namespace's home nodes, or apply the whole manifest with its resources",
             )
-        return same
+        return is_same
 
-    def _envelope(self, parts: ObjectParts, before: Envelope | None, sealed: Sealed | ForHomes | None, body: bytes) -> Envelope:
+    def _make_envelope(
+        self, parts: ObjectParts, before: Envelope | None, sealed: SealedWorkload | SealedForHomes | None, body: bytes
+    ) -> Envelope:
         uid = before.uid if before else uuid.UUID(bytes=self._random.bytes(16), version=4).bytes
         digest = sha256(body) if body else b""
         resources, template = Digest(before.resources if before else b""), Digest(before.template if before else b"")
-        if isinstance(sealed, ForHomes):  # a node that cannot read the record leaves it as it is
+        if isinstance(sealed, SealedForHomes):  # a node that cannot read the record leaves it as it is
             resources, template = sha256(sealed.record) if sealed.record else resources, sha256(sealed.spec)
         elif sealed is not None:
             resources, template = sealed.resources_digest, sealed.template_digest
         datasets = dataset_digests(self._chain.cluster, parts.datasets)
         return make_envelope(parts, uid=uid, body=digest, resources=resources, template=template, datasets=datasets)
 
-    async def _await_generation(self, what: str, wanted: Admitted, generation: Generation, sealed: Sealed | None) -> ObjectRow:
+    async def _await_generation(
+        self, subject: str, wanted: Admitted, generation: Generation, sealed: SealedWorkload | None
+    ) -> ObjectRow:
         """Waits until this node has read the generation, and the demand of ``sealed`` unless that is None."""
-        kind, where = KINDS[wanted.parts.kind], wanted.parts.object_id
+        kind, row_id = KINDS[wanted.parts.kind], wanted.parts.object_id
 
-        def there() -> bool:
-            row = self._projection.object(kind, where)
+        def is_visible() -> bool:
+            row = self._projection.object(kind, row_id)
             if row is None or row.generation < generation:
                 return False
             if wanted.parts.kind == "Namespace":
-                return self._namespaces.anchored(wanted.parts.name, wanted.spec)
-            return sealed is None or self.demands.anchored(where, Epoch(sealed.epoch)) is not None
+                return self._namespaces.is_anchored(wanted.parts.name, wanted.spec)
+            return sealed is None or self.demands.find(row_id, Epoch(sealed.epoch)) is not None
 
-        await self._sight.wait(f"{what} is stored on the chain as generation {generation}", there)
-        row = self._projection.object(kind, where)
+        await self._read_back.wait(f"{subject} is stored on the chain as generation {generation}", is_visible)
+        row = self._projection.object(kind, row_id)
         assert row is not None
         return row
 
-    def _is_gone(self, kind: int, where: ObjectId, generation: Generation) -> bool:
-        row = self._projection.object(kind, where)
+    def _is_gone(self, kind: int, row_id: ObjectId, generation: Generation) -> bool:
+        row = self._projection.object(kind, row_id)
         return row is None or row.deleting or row.generation > generation
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
@@ -549,18 +556,21 @@ class ChainWriter:
         return (self._namespaces.homes(namespace) if namespace else ()) or (self._identity.peer_id,)
 
     def _with_defaults(self, wanted: Admitted, live: Obj | None) -> Admitted:
-        """A Namespace that names no home nodes gets the node that was asked. One that does not say whether unlisted ports are
-        open stays as it was; in a new one they are. Automatic home nodes stay, until the owner names others."""
-        given: Obj = {"homePeers": [peer_id_text(self._identity.peer_id)]}
+        """Fills in a Namespace's defaults.
+
+        Without home nodes it gets this node. Automatic home nodes stay until the owner names others. Unlisted ports are open in a
+        new Namespace, and an existing one keeps its setting.
+        """
+        defaults: Obj = {"homePeers": [peer_id_text(self._identity.peer_id)]}
         before = {UNLISTED: OPEN} if live is None else live.get("spec") or {}
-        given |= {name: value for name, value in before.items() if name == UNLISTED}
+        defaults |= {name: value for name, value in before.items() if name == UNLISTED}
         body, labels = wanted.parts.body, wanted.parts.labels
         if live is not None and automatic.LABEL in (live["metadata"].get("labels") or {}):
-            given["homePeers"] = [*map(peer_id_text, self._homes(wanted.parts.name))]
-            if wanted.spec.get("homePeers", given["homePeers"]) != given["homePeers"]:
+            defaults["homePeers"] = [*map(peer_id_text, self._homes(wanted.parts.name))]
+            if wanted.spec.get("homePeers", defaults["homePeers"]) != defaults["homePeers"]:
                 labels = {key: value for key, value in labels.items() if key != automatic.LABEL}
-        parts = replace(wanted.parts, labels=labels, body=Body(spec=given | (body.spec if body else {})))
-        return Admitted(parts, given | wanted.spec)
+        parts = replace(wanted.parts, labels=labels, body=Body(spec=defaults | (body.spec if body else {})))
+        return Admitted(parts, defaults | wanted.spec)
 
 
 def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
@@ -595,5 +605,5 @@ def _encode_body(body: Body | None) -> bytes:
     return data
 
 
-def _named(namespace: str, name: str) -> str:
+def _full_name(namespace: str, name: str) -> str:
     return f"{namespace}/{name}" if namespace else name

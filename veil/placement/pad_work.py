@@ -86,7 +86,7 @@ class PadWork:
         """The content is put where members fetch it, and not kept in memory."""
         digest, made = Digest(bytes(32)), None
         if (parts := self._local.prepared(asked.epoch)) is not None:
-            parts.pads.come_from(self)
+            parts.pads.set_source(self)
             try:
                 async with self._one:
                     made = await asyncio.to_thread(parts.encryptor.make_pads, maker(self._local.cluster, self._local.peer))

@@ -55,12 +55,12 @@ async def acting_here(whole: Whole) -> dict[str, bool]:
         await node.state.acting.sync()
         await sources.sync()
         await upkeep.replication.sync()
-        await upkeep.resealing._supply(hello)
+        await upkeep.resealing._supply_references(hello)
     return {
         "GitSources": not asked.called,
         "copies of contents": copied.called,
         "resealing": supplied.find.called,
-        "demands": upkeep.writer.demands._is_left_over(left_over),
+        "demands": upkeep.writer.demands._is_orphan(left_over),
         "endings": upkeep.endings._acts(workload),
         "replica counts": upkeep.replica_counts._acts(workload),
         "places of claims": upkeep.claim_places._acts(workload),

@@ -78,7 +78,7 @@ async def test_a_demand_that_fails_is_made_sure_of(
     Gate(world.first, monkeypatch).errors[DEMAND] = (when, error)
     made = await world.first.writer.apply(valid(a_workload()), None)
     assert made["metadata"]["generation"] == 1
-    assert world.first.writer.demands.anchored(HELLO, EPOCH).resources == envelope_of(world.first).resources
+    assert world.first.writer.demands.find(HELLO, EPOCH).resources == envelope_of(world.first).resources
 
 
 async def test_an_answer_that_got_lost_takes_nothing_back(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,7 +87,7 @@ async def test_an_answer_that_got_lost_takes_nothing_back(world: Any, monkeypatc
     with pytest.raises(ChainUnavailable):
         await world.first.writer.apply(valid(a_workload()), None)
     await world.settle()
-    assert world.first.writer.demands.anchored(HELLO, EPOCH).resources == envelope_of(world.first).resources
+    assert world.first.writer.demands.find(HELLO, EPOCH).resources == envelope_of(world.first).resources
 
 
 async def test_two_nodes_that_create_one_workload_leave_one_pair(world: Any) -> None:
@@ -97,7 +97,7 @@ async def test_two_nodes_that_create_one_workload_leave_one_pair(world: Any) -> 
     results = await asyncio.gather(*calls, return_exceptions=True)
     assert sorted(type(result).__name__ for result in results) == ["Conflict", "dict"]
     await world.settle()
-    assert world.first.writer.demands.anchored(HELLO, EPOCH).resources == envelope_of(world.first).resources
+    assert world.first.writer.demands.find(HELLO, EPOCH).resources == envelope_of(world.first).resources
 
 
 async def test_whoever_is_slower_leaves_the_demand_of_the_faster_one(world: Any) -> None:
@@ -107,7 +107,7 @@ async def test_whoever_is_slower_leaves_the_demand_of_the_faster_one(world: Any)
     slower = decode(_envelope_for(HELLO), DemandEnvelope)
     with pytest.raises(Conflict):
         await world.others[0].writer.demands.create(slower)
-    assert world.first.writer.demands.anchored(HELLO, EPOCH).resources == envelope_of(world.first).resources
+    assert world.first.writer.demands.find(HELLO, EPOCH).resources == envelope_of(world.first).resources
 
 
 async def test_what_a_killed_node_left_over_is_swept_by_a_home_node(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -129,18 +129,18 @@ async def test_the_others_are_told_before_something_is_written(world: Any) -> No
     for node in world.nodes:
         node.chain.expected.clear()
     for _ in range(3):
-        announcing.tell(HELLO)
+        announcing.announce_write(HELLO)
     await asyncio.gather(*announcing._telling)
     assert [len(node.chain.expected) for node in world.nodes] == [0, 1, 1]
 
 
 async def test_in_a_large_cluster_those_who_act_are_told(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "TOLD_MAX", 1)
+    monkeypatch.setattr(module, "RECIPIENTS_MAX", 1)
     last = world.nodes[-1]
     announcing = Announcing(world.first.mesh, world.first.chain, concerned=lambda where: [last.identity.peer_id])
     for node in world.nodes:
         node.chain.expected.clear()
-    announcing.tell(HELLO)
+    announcing.announce_write(HELLO)
     await asyncio.gather(*announcing._telling)
     assert [len(node.chain.expected) for node in world.nodes] == [0, 0, 1]
 
@@ -161,7 +161,7 @@ def _words(world: Any, monkeypatch: pytest.MonkeyPatch) -> list[tuple[int, bool]
 
 async def test_those_who_act_are_told_again_when_the_block_is_there(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     words, announcing = _words(world, monkeypatch), world.first.writer._announcing
-    monkeypatch.setattr(announcing, "tell", lambda where: None)
+    monkeypatch.setattr(announcing, "announce_write", lambda where: None)
     monkeypatch.setattr(announcing, "_concerned", lambda where: [world.first.identity.peer_id, world.nodes[2].identity.peer_id])
     await world.first.writer.apply(valid(a_workload()), None)
     await asyncio.gather(*announcing._telling)
@@ -173,7 +173,7 @@ async def test_the_objects_of_one_block_are_one_word(world: Any, monkeypatch: py
     announcing = Announcing(world.first.mesh, world.first.chain, concerned=lambda where: [world.nodes[1].identity.peer_id])
     for blocks in (1, 2):
         for name in "abc":
-            announcing.written(object_id("default", name))
+            announcing.announce_block(object_id("default", name))
         await asyncio.gather(*announcing._telling)
         assert len(words) == blocks
 

@@ -79,7 +79,7 @@ def opened_by(committee: list[Identity], part: SealedPart, members: tuple[int, .
 
 def is_repeated(world: Any, epoch: int, committee: list[Identity], members: tuple[int, ...], keys: EpochKeys) -> bool:
     """Whether a winner, who is given the key of the figures that count in ``epoch``, makes the same demand of them."""
-    named = world.first.writer.demands.anchored(HELLO, epoch)
+    named = world.first.writer.demands.find(HELLO, epoch)
     part = decode(blob(world, anchored_in(world.first.projection, HELLO, epoch).envelope.resources), SealedPart)
     key = Secret(join_secret({member: committee[member - 1].open(part.shares[member - 1]) for member in members}))
     figures = decode(open_part(part, key), Resources)
@@ -100,7 +100,7 @@ async def test_a_home_node_shares_the_parts_with_the_next_committee(
     assert await completed(world, world.first, following) == 1
     assert await completed(world, world.first, following) == 0
     assert row_of(world) == before, "no generation, hence no rollout"
-    named = world.first.writer.demands.anchored(HELLO, NEXT)
+    named = world.first.writer.demands.find(HELLO, NEXT)
     found = anchored(world.first.projection, HELLO)
     there = anchored_in(world.first.projection, HELLO, NEXT)
     assert named.resources == found.envelope.resources
@@ -209,10 +209,10 @@ async def test_two_winners_do_not_overwrite_each_other(world: Any, following: Ep
     await world.settle()
     await demands.anchor(other, replace=False)
     await world.settle()
-    assert demands.anchored(HELLO, NEXT) == one
+    assert demands.find(HELLO, NEXT) == one
     await demands.anchor(other)
     await world.settle()
-    assert demands.anchored(HELLO, NEXT) == other
+    assert demands.find(HELLO, NEXT) == other
 
 
 async def test_scaling_right_after_a_rotation_is_no_rollout(world: Any, following: EpochKeys) -> None:
@@ -240,8 +240,8 @@ async def test_figures_that_the_next_epoch_cannot_encode_keep_nobody_else_waitin
     resources[0] = structs.replace(resources[0], sizes=tuple(size for size in resources[0].sizes if size <= 4000))
     encryptor = FakeEncryptor(NEXT, structs.replace(small, resources=tuple(resources)))
     assert await completed(world, world.first, replace(following, encryptor=encryptor)) == 1
-    assert world.first.writer.demands.anchored(HELLO, NEXT) is not None
-    assert world.first.writer.demands.anchored(object_id("default", "big"), NEXT) is None
+    assert world.first.writer.demands.find(HELLO, NEXT) is not None
+    assert world.first.writer.demands.find(object_id("default", "big"), NEXT) is None
     assert "8000" not in caplog.text, "a figure of demand is in no log"
 
 
@@ -280,7 +280,7 @@ async def test_an_epoch_s_demands_share_a_transaction(world: Any, following: Epo
 
     monkeypatch.setattr(world.first.mesh, "get", get)
     completing = asyncio.create_task(found.complete([following]))
-    await asyncio.sleep(2 * demands.COMPANY_S)
+    await asyncio.sleep(2 * demands.BATCH_WAIT_S)
     assert moments.counts == [demands.AT_ONCE + 3]
     lost.set()
     assert await completing == demands.AT_ONCE + 4

@@ -14,7 +14,7 @@ from veil.identity import Identity
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.objects.contents import Contents
-from veil.objects.outdated import KEPT_S, Outdated
+from veil.objects.outdated import KEPT_S, OutdatedContents
 from veil.objects.reader import ChainReader
 from veil.objects.replication import Replication
 from veil.store.rows import ObjectRow
@@ -70,7 +70,7 @@ async def test_the_first_write_in_the_new_form_keeps_template_sealed_parts_and_d
     async with cluster() as world:
         node = world.first
         live = await node.writer.apply(valid(database(confidential=confidential)), None)
-        before, demand, spec = envelope_of(node), node.writer.demands.anchored(HELLO, EPOCH), (await shown_by(node))["spec"]
+        before, demand, spec = envelope_of(node), node.writer.demands.find(HELLO, EPOCH), (await shown_by(node))["spec"]
         assert b"veil/envelope.4" in row_of(node).envelope
         await raise_least_version(world)
         await node.writer.apply(valid(database(SIXTEEN, confidential=confidential)), live)
@@ -78,7 +78,7 @@ async def test_the_first_write_in_the_new_form_keeps_template_sealed_parts_and_d
         assert b"veil/envelope.5" in row_of(node).envelope
         assert {(row_of(one).generation, row_of(one).template_generation) for one in world.nodes} == {(2, 1)}
         assert replace(envelope_of(node), annex=b"") == replace(before, labels={})
-        assert node.writer.demands.anchored(HELLO, EPOCH) == demand
+        assert node.writer.demands.find(HELLO, EPOCH) == demand
         assert (await shown_by(node))["spec"] == spec
         assert [(await shown_by(one))["metadata"]["labels"] for one in world.nodes] == [SIXTEEN] * 3
 
@@ -140,7 +140,7 @@ async def test_an_annex_is_copied_stays_while_its_lists_do_and_is_dropped_later(
     async with cluster() as world:
         await raise_least_version(world)
         node, clock = world.first, Mock(**{"monotonic_s.return_value": 0.0})
-        outdated = [Outdated(one.mesh, one.projection, clock) for one in world.nodes]
+        outdated = [OutdatedContents(one.mesh, one.projection, clock) for one in world.nodes]
         live = await node.writer.apply(valid(database(SIXTEEN)), None)
         first = Digest(envelope_of(node).annex)
         assert [first in one.mesh.blobs for one in world.nodes] == [True] * 3

@@ -3,7 +3,7 @@
 import pytest
 
 from veil.errors import Conflict, Forbidden
-from veil.objects.naming import named
+from veil.objects.naming import names_in_errors
 from veil.wire.objects import object_id
 
 HELLO, SHOP = object_id("shop", "hello").hex(), object_id("shop", "").hex()
@@ -19,11 +19,11 @@ HELLO, SHOP = object_id("shop", "hello").hex(), object_id("shop", "").hex()
     ],
 )
 def test_names_stand_for_ids(where: tuple[str, ...], said: str, meant: str) -> None:
-    with pytest.raises(Conflict) as caught, named(*where):
+    with pytest.raises(Conflict) as caught, names_in_errors(*where):
         raise Conflict(said, hint="read it again")
     assert (caught.value.message, str(caught.value), caught.value.hint) == (meant, meant, "read it again")
 
 
 def test_other_ids_stay() -> None:
-    with pytest.raises(Forbidden, match=HELLO), named("other"):
+    with pytest.raises(Forbidden, match=HELLO), names_in_errors("other"):
         raise Forbidden(f"object 0x{HELLO}")

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 from tests.doubles.api import a_gitsource, a_workload
 from tests.unit.objects.world import HELLO, World, cluster, envelope_of, valid
-from veil.objects.outdated import KEPT_S, Outdated
+from veil.objects.outdated import KEPT_S, OutdatedContents
 from veil.store.envelopes import envelope_of as read
 from veil.types import Digest, Obj
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
@@ -18,7 +18,7 @@ class Members:
     def __init__(self, world: World) -> None:
         self.world, self.clock = world, Mock()
         self.clock.monotonic_s.return_value = 0.0
-        self.each = [Outdated(node.mesh, node.projection, self.clock) for node in world.nodes]
+        self.each = [OutdatedContents(node.mesh, node.projection, self.clock) for node in world.nodes]
 
     async def later(self, seconds: float) -> None:
         await self.world.settle()

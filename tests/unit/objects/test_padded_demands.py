@@ -65,12 +65,12 @@ async def test_a_demand_follows_once_there_is_a_pad_for_it(world: Any) -> None:
     world.keys = keys
     await first.writer.apply(valid(a_workload()), None)
     envelope = envelope_of(first)
-    assert first.writer.demands.anchored(HELLO, EPOCH) is None
+    assert first.writer.demands.find(HELLO, EPOCH) is None
     assert await first.writer.demands.complete([keys]) == 0
     pads.ready = True
     assert await first.writer.demands.complete([keys]) == 1
     await world.settle()
-    named = first.writer.demands.anchored(HELLO, EPOCH)
+    named = first.writer.demands.find(HELLO, EPOCH)
     assert named is not None
     assert named.resources == envelope.resources
     demand = decode(await first.mesh.get(Digest(named.demand)), Demand)

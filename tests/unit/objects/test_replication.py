@@ -26,7 +26,7 @@ def replication_of(world: World, number: int = 0) -> Replication:
 
 def named(world: World) -> list[Digest]:
     """What the chain names: body, resources, demand."""
-    envelope, demand = envelope_of(world.first), world.first.writer.demands.anchored(HELLO, EPOCH)
+    envelope, demand = envelope_of(world.first), world.first.writer.demands.find(HELLO, EPOCH)
     return [Digest(envelope.body), Digest(envelope.resources), Digest(demand.demand)]
 
 
@@ -154,4 +154,4 @@ async def test_bytes_that_are_no_demand_stop_no_copies() -> None:
         await world.settle()
         for number in range(3):
             await replication_of(world, number).sync()
-        assert (world.first.writer.demands.anchored(HELLO, EPOCH), condition(world)) == (None, None)
+        assert (world.first.writer.demands.find(HELLO, EPOCH), condition(world)) == (None, None)

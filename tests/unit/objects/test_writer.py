@@ -439,7 +439,7 @@ async def test_an_object_may_have_the_name_of_a_namespace(world: Any) -> None:
 async def test_a_node_that_lags_behind_says_that_the_transaction_went_through(world: Any) -> None:
     world.first.following.cancel()
     await asyncio.sleep(0)
-    world.first.writer._sight._silence_s = 0.05
+    world.first.writer._read_back._silence_s = 0.05
     with pytest.raises(NotSeenYet, match="Workload default/hello is stored on the chain as generation 1, and this node has not"):
         await world.first.writer.apply(valid(a_workload()), None)
     await world.others[0].projection.wait_until(lambda: envelope_of(world.others[0]).replicas == 2, 1.0)
@@ -468,7 +468,7 @@ async def test_a_demand_that_got_lost_is_completed_by_a_home_node_alone(world: A
     assert await world.others[0].writer.demands.complete([world.keys]) == 0
     assert await world.first.writer.demands.complete([world.keys]) == 1
     await world.settle()
-    anchored = world.first.writer.demands.anchored(HELLO, EPOCH)
+    anchored = world.first.writer.demands.find(HELLO, EPOCH)
     assert anchored.resources == envelope_of(world.first).resources
     assert any(sha256(content) == anchored.demand for content in world.others[0].mesh.blobs.values()) or any(
         sha256(content) == anchored.demand for content in world.others[1].mesh.blobs.values()

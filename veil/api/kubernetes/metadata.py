@@ -9,7 +9,7 @@ from veil.errors import FieldError, ManifestInvalid
 from veil.kube_rules import patches
 from veil.manifest.kubernetes.bare_pods import workload_name
 from veil.objects.assemble import with_own_annotations
-from veil.objects.metadata.finalizers import finalizers_of, of_programs
+from veil.objects.metadata.finalizers import client_finalizers, finalizers_of
 from veil.objects.metadata.notes import FIELDS, SHOWN_NOTES, ObjectNotes, Owner, notes_of, shown_digest, uid_in
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
@@ -28,7 +28,7 @@ def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> ObjectNotes
     notes = notes_of(new)
     if notes == (notes_of(live) if live else ObjectNotes()):
         return None
-    if live and live["metadata"].get("deletionTimestamp") and set(of_programs(notes.finalizers)) - set(finalizers_of(live)):
+    if live and live["metadata"].get("deletionTimestamp") and set(client_finalizers(notes.finalizers)) - set(finalizers_of(live)):
         raise ManifestInvalid([FieldError("metadata.finalizers", "none can be added while the object is being deleted")])
     found = {uid_in(one): _owner(one, new["metadata"].get("namespace", ""), store) for one in notes.references}
     return replace(notes, owners={uid: owner for uid, owner in found.items() if owner} | notes.owners)

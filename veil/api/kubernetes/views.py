@@ -86,7 +86,7 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:
-        shown = {**claims.shown(obj, store), "apiVersion": kind.resource.api_version}
+        shown = {**claims.to_kubernetes(obj, store), "apiVersion": kind.resource.api_version}
         return shown if reads_secrets(caller, obj["metadata"]["namespace"]) else claim_for_guests(shown)
     if kind.stored == "CronJob":
         obj = {**obj, "status": runs.status(obj, _runs(obj, store))}

@@ -118,11 +118,11 @@ async def _change(
 ) -> dict[str, Any]:
     from veil.chain.records import Right
     from veil.errors import Conflict
-    from veil.objects.naming import named
+    from veil.objects.naming import names_in_errors
     from veil.wire.objects import namespace_id
 
     half, meant = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
-    with named(namespace):
+    with names_in_errors(namespace):
         async with registry(directory, keystore) as chain:
             owner = await chain.namespace_owner(half)
             if owner.address == account:

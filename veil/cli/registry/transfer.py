@@ -67,12 +67,12 @@ def transfer(namespace: str, account: "Address | None", role: str | None, output
     """
     from veil.chain.records import role_address, role_id
     from veil.errors import ConfigInvalid
-    from veil.objects.naming import named
+    from veil.objects.naming import names_in_errors
 
     if (account is None) == (not role):
         raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")
     wanted = _Transfer(namespace, account or role_address(role_id(role or "")), role)
-    with named(namespace):
+    with names_in_errors(namespace):
         fields = asyncio.run(_transfer(wanted, **how))
     show_change(fields, output)
     if fields["state"] == "Offered" and output != "json":

@@ -24,7 +24,7 @@ from veil.node.backups.choice import ClaimBackups, bound_together, copy_to_resto
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
 from veil.objects.claims.of_replicas import lacking_claims
-from veil.objects.claims.uses import begun_at, instances_using
+from veil.objects.claims.uses import instances_using, running_place
 from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random
@@ -238,7 +238,7 @@ class Restores:
 
     def _runs_there(self, claim: BackedClaim) -> bool:
         """True until the lease on the lost node has ended: the claim would get that node as its place again."""
-        return any(same_place(claim.place, begun_at(one)) for one in instances_using(claim.stored, self._store))
+        return any(same_place(claim.place, running_place(one)) for one in instances_using(claim.stored, self._store))
 
 
 def _require_idle(claim: BackedClaim, state: BackupState) -> None:

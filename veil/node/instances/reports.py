@@ -28,7 +28,7 @@ from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
 from veil.node.instances.replicas import instances_of, object_of, placed_instances
 from veil.node.view import NodeView
-from veil.objects.metadata.notes import following
+from veil.objects.metadata.notes import with_pod_notes
 from veil.placement.holder import Holder
 from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
 from veil.placement.settings import LAN, PlacementSettings
@@ -504,7 +504,7 @@ class InstanceReports:
             metadata = obj["metadata"] | {"labels": new["labels"]}
             if is_once(pod) and SINGLE_POD not in metadata.get("annotations", ()):  # it was made before the template was read
                 metadata["annotations"] = metadata.get("annotations", {}) | new["annotations"]
-            if (marked := following(obj | {"metadata": metadata}, pod)) != obj:
+            if (marked := with_pod_notes(obj | {"metadata": metadata}, pod)) != obj:
                 self._store.put(marked)
 
     def _write_status(self, workload: Obj, status: Obj) -> Obj:

@@ -14,7 +14,7 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.node.records.batch import look_at
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
 from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
-from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, living, row_of
+from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, owner_envelope, row_of
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -70,7 +70,7 @@ class GarbageCollector:
         for uid, owner in notes.owners.items():
             if is_gone(owner, namespace, self._projection):
                 leaving[uid] = ""
-            elif (envelope := living(owner, namespace, self._projection)) and envelope.steering.cascade:
+            elif (envelope := owner_envelope(owner, namespace, self._projection)) and envelope.steering.cascade:
                 leaving[uid] = envelope.steering.cascade
         if not leaving:
             return

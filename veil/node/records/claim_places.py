@@ -24,9 +24,9 @@ from veil.manifest.steering import (
 )
 from veil.node.instances.holders import Holders
 from veil.node.records.batch import look_at
-from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
-from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
-from veil.objects.claims.views import awaited
+from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed_directories
+from veil.objects.claims.uses import claims_by_replica, instances_of, running_place
+from veil.objects.claims.views import blocking_claim
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.envelopes import envelope_of
@@ -103,7 +103,7 @@ class ClaimPlaces:
         return {**claim, "status": status}
 
     def _may_bind(self, claim: Obj) -> bool:
-        return bool(claim["spec"]) and not is_terminating(claim) and awaited(claim, self._projection) is None
+        return bool(claim["spec"]) and not is_terminating(claim) and blocking_claim(claim, self._projection) is None
 
     def _groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
         """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
@@ -112,13 +112,13 @@ class ClaimPlaces:
         held = filter(self._holders.find, newest.values())
         instances = sorted(held, key=lambda one: int(one["spec"]["replica"]))
         if own_volumes(workload):
-            begun = {one["spec"]["replica"]: one for one in instances if begun_at(one)}
+            begun = {one["spec"]["replica"]: one for one in instances if running_place(one)}
             for replica, claims in claims_by_replica(workload, self._store).items():
                 if not all(map(place_of_claim, claims)):
                     yield claims, self._new_place(begun[replica], workload) if replica in begun else ""
             return
         generation = desired_of(workload).generation
-        places = (begun_at(one) for one in instances if observed_of(one).generation == generation)
+        places = (running_place(one) for one in instances if observed_of(one).generation == generation)
         found = (self._store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0))
         yield [one for one in found if one is not None], next(filter(None, places), "")
 
@@ -127,7 +127,7 @@ class ClaimPlaces:
 
         Its node stops that program when it sees a claim without a node.
         """
-        place, runs = begun_at(instance), observed_of(instance).phase == "Running"
+        place, runs = running_place(instance), observed_of(instance).phase == "Running"
         return "" if runs and goes_by_claims(workload) and self._writer.finds_claims(place) else place
 
     def _noted(self, workload: Obj) -> Obj | None:
@@ -138,7 +138,7 @@ class ClaimPlaces:
         places, change = self._writer.places(workload), dict[str, object]()
         if places is not None and not same_places(places, places_of(workload)):
             change[PLACES] = list(places)
-        if own_volumes(workload) and not unclaimed(workload, self._store):
+        if own_volumes(workload) and not unclaimed_directories(workload, self._store):
             held = sorted(one for one, own in claims_by_replica(workload, self._store).items() if any(map(restoring_of, own)))
             if held != list(restoring_of(workload)):
                 change[RESTORING] = held

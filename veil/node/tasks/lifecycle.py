@@ -7,8 +7,8 @@ from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.node.tasks.records import TaskRecords, task_of
 from veil.node.tasks.runs import failed, new_run, ticket_of
-from veil.objects.metadata.finalizers import finalizers_of, of_programs
-from veil.objects.metadata.notes import following
+from veil.objects.metadata.finalizers import client_finalizers, finalizers_of
+from veil.objects.metadata.notes import with_pod_notes
 from veil.placement import reasons
 from veil.rollout.instance import desired_of, new_instance, observed_of
 from veil.rollout.plan import plan
@@ -64,7 +64,7 @@ class TaskLifecycle:
         runs, now_s, desired = self._records.instances(name), self._clock.now_s(), desired_of(task)
         seen = list(map(observed_of, runs))
         is_deleted = is_once(task) and "deletionTimestamp" in task["metadata"]
-        if is_deleted and all(one.has_ended for one in seen) and not of_programs(finalizers_of(task)):
+        if is_deleted and all(one.has_ended for one in seen) and not client_finalizers(finalizers_of(task)):
             return [], [*runs, task]
         for run, one in zip(runs, seen, strict=True):
             if not one.has_ended and (DELETED in run["metadata"].get("annotations", ()) or (is_deleted and not ticket_of(run))):
@@ -80,7 +80,7 @@ class TaskLifecycle:
                 return [task | {"status": status}], unfinished
         now = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}
         record, ttl_s = ended(now), task["spec"].get("ttlSecondsAfterFinished")
-        if record is not None and ttl_s is not None and not of_programs(finalizers_of(task)):
+        if record is not None and ttl_s is not None and not client_finalizers(finalizers_of(task)):
             if now == task and now_s >= record.at_s + ttl_s:  # watches have been told of its end
                 return [], [*runs, task]
             self._expiring[name] = record.at_s + ttl_s
@@ -92,4 +92,4 @@ def _of_pod(run: Obj, task: Obj) -> Obj:
     if not is_bare(task["spec"]):
         return run
     labels = new_instance(task, run["spec"]["generation"], run["spec"]["replica"])["metadata"]["labels"]
-    return following(run | {"metadata": run["metadata"] | {"labels": labels}}, task)
+    return with_pod_notes(run | {"metadata": run["metadata"] | {"labels": labels}}, task)

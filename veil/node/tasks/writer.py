@@ -14,7 +14,7 @@ from veil.node.tasks.records import name_of
 from veil.node.tasks.runs import born
 from veil.node.tasks.scheduler import TaskScheduler
 from veil.objects.canonical import Admitted
-from veil.objects.metadata.finalizers import deletion_grace_s, finalizers_of, of_programs
+from veil.objects.metadata.finalizers import client_finalizers, deletion_grace_s, finalizers_of
 from veil.objects.metadata.notes import ObjectNotes, notes_of, with_notes
 from veil.rollout.instance import desired_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
@@ -61,7 +61,7 @@ class TaskWriter:
     async def defer(self, obj: Obj, cascade: str, grace_s: int | None = None) -> Obj | None:
         if not is_task(obj):
             return await self._writer.defer(obj, cascade, grace_s)
-        if not of_programs(finalizers_of(obj)) and not is_once(obj):
+        if not client_finalizers(finalizers_of(obj)) and not is_once(obj):
             return None
         marks: Obj = {"deletionTimestamp": rfc3339(self._node.clock.now_s()), "deletionGracePeriodSeconds": 0}
         if is_once(obj):

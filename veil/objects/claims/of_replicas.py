@@ -23,67 +23,78 @@ from veil.manifest.steering import (
     places_of,
     restoring_of,
 )
-from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
+from veil.objects.claims.uses import claims_by_replica, instances_of, running_place
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.claims import ClaimAddress, address_at
 from veil.wire.scalars import LABELS_MAX
 
 
-def new_claim(workload: Obj, own: ClaimAddress, store: ObjectStore) -> Obj:
-    """Returns the claim of a replica's volume. Only the node that was asked knows the template's labels: others copy them."""
-    labels = claim_metadata(workload, own.volume)["labels"]
-    first = store.find(KIND, own.namespace, own_address(workload, own.volume, 0).claim)
-    if not labels and first is not None and address_of(first) == own_address(workload, own.volume, 0):
+def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
+    """Returns the claim for a replica's volume.
+
+    Only the node that received the StatefulSet knows the template's labels. Other nodes copy them from the first claim.
+    """
+    labels = claim_metadata(workload, address.volume)["labels"]
+    first = store.find(KIND, address.namespace, own_address(workload, address.volume, 0).claim)
+    if not labels and first is not None and address_of(first) == own_address(workload, address.volume, 0):
         labels = dict(list((first["metadata"].get("labels") or {}).items())[: LABELS_MAX - 1])
         labels.pop(STARTS_EMPTY, None)  # that was decided for the first claim's data alone
-    labels[LABEL_WORKLOAD] = own.owner
+    labels[LABEL_WORKLOAD] = address.owner
     return {
         "apiVersion": API_VERSION,
         "kind": KIND,
-        "metadata": {"name": own.claim, "namespace": own.namespace, "labels": labels},
-        "spec": claim_spec(workload, own.volume, own_volumes(workload)[own.volume]),
-        "status": {ORIGIN: origin_text(own.origin)} | ({ENDS_WITH: origin_text(own.origin)} if _has_policy(workload) else {}),
+        "metadata": {"name": address.claim, "namespace": address.namespace, "labels": labels},
+        "spec": claim_spec(workload, address.volume, own_volumes(workload)[address.volume]),
+        "status": {ORIGIN: origin_text(address.origin)}
+        | ({ENDS_WITH: origin_text(address.origin)} if _has_policy(workload) else {}),
     }
 
 
 def lacking_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
-    """Returns the claims to write for the replicas that have a node. A stored one with the name that has no data gets it."""
+    """Returns the claims to write for the replicas that have a node. An empty claim of the same name adopts the directory."""
     wanted = []
-    for own, place in _directories(workload, store).items():
-        live = store.find(KIND, own.namespace, own.claim)
+    for address, place in _directories(workload, store).items():
+        live = store.find(KIND, address.namespace, address.claim)
         if goes_by_claims(workload):
-            wanted += [new_claim(workload, own, store)] if live is None else []
-        elif live is None or not (place_of_claim(live) or address_of(live) == own or is_terminating(live) or not live["spec"]):
-            held = {RESTORING: [0]} if own.replica in restoring_of(workload) else {}
-            claim = live or new_claim(workload, own, store)
-            wanted.append({**claim, "status": {**claim["status"], ORIGIN: origin_text(own.origin), PLACES: [place], **held}})
+            wanted += [new_claim(workload, address, store)] if live is None else []
+        elif live is None or not (
+            place_of_claim(live) or address_of(live) == address or is_terminating(live) or not live["spec"]
+        ):
+            restoring = {RESTORING: [0]} if address.replica in restoring_of(workload) else {}
+            claim = live or new_claim(workload, address, store)
+            wanted.append(
+                {**claim, "status": {**claim["status"], ORIGIN: origin_text(address.origin), PLACES: [place], **restoring}}
+            )
     return wanted
 
 
-def unclaimed(workload: Obj, store: ObjectStore) -> list[str]:
+def unclaimed_directories(workload: Obj, store: ObjectStore) -> list[str]:
     """Returns the names of the directories that would end with a StatefulSet, because no claim names them yet."""
     directories = () if goes_by_claims(workload) else _directories(workload, store)
-    found = {own: store.find(KIND, own.namespace, own.claim) for own in directories}
-    return [own.claim for own, claim in found.items() if claim is None or address_of(claim) != own]
+    claims = {address: store.find(KIND, address.namespace, address.claim) for address in directories}
+    return [address.claim for address, claim in claims.items() if claim is None or address_of(claim) != address]
 
 
 def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
-    """Returns the claims that are to grow with their template, or to follow the retention policy, as they should be."""
+    """Returns updated copies of the claims that have to grow with their template, or to follow the retention policy."""
     wanted = []
     for replica, claims in claims_by_replica(workload, store).items():
-        addresses = {(own := own_address(workload, volume, replica)).claim: own for volume in own_volumes(workload)}
-        for claim in (one for one in claims if one["spec"] and not is_terminating(one)):
-            own = addresses[claim["metadata"]["name"]]
-            if (after := _with_policy(_grown(claim, workload, own), workload, own)) != claim:
-                wanted.append(after)
+        addresses = [own_address(workload, volume, replica) for volume in own_volumes(workload)]
+        by_name = {address.claim: address for address in addresses}
+        for claim in claims:
+            if not claim["spec"] or is_terminating(claim):
+                continue
+            address = by_name[claim["metadata"]["name"]]
+            if (updated := _with_policy(_with_template_size(claim, workload, address), workload, address)) != claim:
+                wanted.append(updated)
     return wanted
 
 
 def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
-    """Returns the claims that a StatefulSet's policy has to let go before it gets ``spec``, as they should be.
+    """Returns updated copies of the claims to exempt from the retention policy before a StatefulSet gets ``spec``.
 
-    A new `whenScaled: Delete` would take those that an earlier scaling has left, because `whenDeleted` has marked them.
+    A new `whenScaled: Delete` would delete the claims that an earlier scaling has left, because `whenDeleted` has marked them.
     """
     if live["spec"].get("claimsEndWithReplica") or not spec.get("claimsEndWithReplica"):
         return []
@@ -101,26 +112,28 @@ def _directories(workload: Obj, store: ObjectStore) -> Mapping[ClaimAddress, str
     """Returns the place of each directory that a replica has, or is about to get."""
     places = {} if goes_by_claims(workload) else dict.fromkeys(restoring_of(workload), "")
     for instance in instances_of(workload, store):
-        if instance["spec"]["replica"] < workload["spec"]["replicas"] and (place := begun_at(instance)):
+        if instance["spec"]["replica"] < workload["spec"]["replicas"] and (place := running_place(instance)):
             places[instance["spec"]["replica"]] = place
     if not goes_by_claims(workload):
         places |= {replica: place for replica, place in enumerate(places_of(workload)) if place}
-    return {own_address(workload, volume, one): places[one] for one in sorted(places) for volume in own_volumes(workload)}
+    return {
+        own_address(workload, volume, replica): places[replica] for replica in sorted(places) for volume in own_volumes(workload)
+    }
 
 
-def _grown(claim: Obj, workload: Obj, own: ClaimAddress) -> Obj:
-    """A claim that its owner wrote keeps the size in that manifest."""
-    size = own_volumes(workload)[own.volume]
+def _with_template_size(claim: Obj, workload: Obj, address: ClaimAddress) -> Obj:
+    """Returns the claim, grown to its template's size. A claim that its owner wrote keeps its size."""
+    size = own_volumes(workload)[address.volume]
     if not is_made(claim) or parse_bytes(size) <= parse_bytes(size_of(claim["spec"])):
         return claim
     return {**claim, "spec": {**claim["spec"], "resources": {"requests": {"storage": size}}}}
 
 
-def _with_policy(claim: Obj, workload: Obj, own: ClaimAddress) -> Obj:
-    """As in Kubernetes, a policy reaches only the claims of replicas that are wanted while it holds."""
-    is_marked = origin_of(claim, ENDS_WITH) == own.origin
-    if _has_policy(workload) and not is_marked and own.replica < workload["spec"]["replicas"]:
-        return {**claim, "status": {**claim["status"], ENDS_WITH: origin_text(own.origin)}}
+def _with_policy(claim: Obj, workload: Obj, address: ClaimAddress) -> Obj:
+    """Marks or unmarks the claim for the retention policy. As in Kubernetes, only claims of wanted replicas get the mark."""
+    is_marked = origin_of(claim, ENDS_WITH) == address.origin
+    if _has_policy(workload) and not is_marked and address.replica < workload["spec"]["replicas"]:
+        return {**claim, "status": {**claim["status"], ENDS_WITH: origin_text(address.origin)}}
     return {**claim, "status": {**claim["status"], ENDS_WITH: ""}} if is_marked and not _has_policy(workload) else claim
 
 

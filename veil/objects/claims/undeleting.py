@@ -13,7 +13,7 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import ORIGIN, PLACES, origin_text
 from veil.objects.contents import Contents
 from veil.objects.metadata.notes import notes_of
-from veil.objects.overtaking import despite_others
+from veil.objects.overtaking import retry_if_overtaken
 from veil.objects.writer import ChainWriter
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
@@ -44,35 +44,35 @@ class Undeleting:
         """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
         live = self._store.find(KIND, namespace, name)
         if live is not None and is_terminating(live):
-            if not live["spec"]:  # it could end the deletion, and not make the claim again
+            if not live["spec"]:  # this node could finish the deletion, but could not create the claim again
                 raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
             if await self._writer.spare(live):
                 return self._store.get(KIND, namespace, name)
             await self._writer.release(live)
             self._store.delete(KIND, namespace, name)
-        is_written = await despite_others(partial(self._take_back, namespace, name))
-        back = self._store.get(KIND, namespace, name)
+        is_written = await retry_if_overtaken(partial(self._take_back, namespace, name))
+        restored = self._store.get(KIND, namespace, name)
         if live is None:
-            if is_written and not is_made(back):
+            if is_written and not is_made(restored):
                 remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
         elif is_terminating(live) and (annotations := notes_of(live).annotations):  # Helm knows its claims by them
-            await despite_others(partial(self._annotate, namespace, name, annotations))
+            await retry_if_overtaken(partial(self._annotate, namespace, name, annotations))
         return self._store.get(KIND, namespace, name)
 
     async def _annotate(self, namespace: str, name: str, annotations: dict[str, str]) -> None:
-        back = self._store.get(KIND, namespace, name)
-        metadata = back["metadata"] | {"annotations": back["metadata"].get("annotations", {}) | annotations}
-        back = self._store.put({**back, "metadata": metadata})
-        await self._writer.annotate(back, notes_of(back))
+        restored = self._store.get(KIND, namespace, name)
+        metadata = restored["metadata"] | {"annotations": restored["metadata"].get("annotations", {}) | annotations}
+        restored = self._store.put({**restored, "metadata": metadata})
+        await self._writer.annotate(restored, notes_of(restored))
 
     async def _take_back(self, namespace: str, name: str) -> bool:
-        """False if the claim has the data already. The home node may make the claim for its StatefulSet meanwhile."""
+        """Writes the claim with the held data; False if it has that already. The home node may create the claim meanwhile."""
         if (wanted := await self._with_held_data(namespace, name)) is not None:
             await self._write(wanted)
         return wanted is not None
 
     async def _with_held_data(self, namespace: str, name: str) -> Obj | None:
-        """Returns the claim of that name as it should be; None if it is so."""
+        """Returns the claim, changed to point to the held data; None if it does so already."""
         live = self._store.find(KIND, namespace, name)
         held = held_claim(self._projection, namespace, name)
         if live is not None and place_of_claim(live):
@@ -86,7 +86,7 @@ class Undeleting:
                 f"no node holds data of a deleted claim {name} in namespace {namespace}",
                 hint=f"a node holds it for {HELD_S // 86400} days; to restore a backup, apply the claim and run `veil restore`",
             )
-        claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
+        claim = live if live is not None and live["spec"] else await self._rebuild_claim(held, live)
         status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
         if claim is live:
             await self._warn_if_smaller(claim, held)
@@ -94,15 +94,15 @@ class Undeleting:
 
     async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
         with suppress(Forbidden):
-            size, before = size_of(claim["spec"]), size_of((await self._as_it_was(deleted, None))["spec"])
+            size, before = size_of(claim["spec"]), size_of((await self._rebuild_claim(deleted, None))["spec"])
             if parse_bytes(size) < parse_bytes(before):
                 remark(f"the deleted claim had {before}, and this one has {size}: raise its size, or its pods may be evicted")
 
-    async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
+    async def _rebuild_claim(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
         envelope = deleted.envelope
         try:
             row = self._projection.deleted()[KINDS[KIND], envelope.object_id]
-            sealed = None if live is not None else await self._contents.left_behind(row)
+            sealed = None if live is not None else await self._contents.deleted_template(row)
         except Unavailable:
             sealed = None
         if sealed is None:

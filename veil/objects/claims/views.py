@@ -20,45 +20,48 @@ DATA_HELD = "DataHeld"
 """A claim has this condition while it waits for its owner to take the data of a deleted one back, or to discard it."""
 
 _HELD = "held"
-"""A stored claim has that condition in this field of its status."""
+"""The field of a stored claim's status that holds the condition DataHeld."""
 
 
-def awaited(claim: Obj, projection: Projection) -> DeletedClaim | None:
-    """Returns the deleted claim whose data keeps this one from getting an empty directory. A restore fills it, and so may."""
+def blocking_claim(claim: Obj, projection: Projection) -> DeletedClaim | None:
+    """Returns the deleted claim whose held data keeps ``claim`` from starting empty.
+
+    A claim that is being restored does not wait.
+    """
     if place_of_claim(claim) or starts_empty(claim) or restoring_of(claim):
         return None
     held = held_claim(projection, claim["metadata"]["namespace"], claim["metadata"]["name"])
     return held if held is not None and not held.envelope.steering.discarded else None
 
 
-def ways_out(held: DeletedClaim) -> str:
+def explain_wait(held: DeletedClaim) -> str:
     """Returns what a claim waits for, and the commands that end the wait."""
     namespace = held.envelope.namespace
-    named = f"pvc/{held.envelope.name}" + ("" if namespace == "default" else f" -n {namespace}")
+    target = f"pvc/{held.envelope.name}" + ("" if namespace == "default" else f" -n {namespace}")
     return (
         f"a node holds the data of the claim {held.envelope.name}, which was deleted at {rfc3339(held.at_s)}, until "
-        f"{rfc3339(held.at_s + HELD_S)}: `veil undelete {named}` takes it back, and `veil discard {named}` starts empty"
+        f"{rfc3339(held.at_s + HELD_S)}: `veil undelete {target}` takes it back, and `veil discard {target}` starts empty"
     )
 
 
-def as_read(claim: Obj, projection: Projection, *, deleting: bool, now: str) -> Obj:
-    """Returns a claim as a node stores it: with what the chain says of its deletion, and of that of an earlier one."""
+def with_deletion_state(claim: Obj, projection: Projection, *, deleting: bool, now: str) -> Obj:
+    """Returns the claim to store: Terminating while it is being deleted, and with DataHeld while a deleted claim blocks it."""
     metadata = terminating(claim, now)["metadata"] if deleting else claim["metadata"]
     status = {key: value for key, value in (claim.get("status") or {}).items() if key != _HELD}
-    if held := awaited(claim, projection):
-        said = {"reason": DATA_HELD, "message": ways_out(held), "lastTransitionTime": rfc3339(held.at_s)}
-        status[_HELD] = {"type": DATA_HELD, "status": "True", **said}
+    if held := blocking_claim(claim, projection):
+        details = {"reason": DATA_HELD, "message": explain_wait(held), "lastTransitionTime": rfc3339(held.at_s)}
+        status[_HELD] = {"type": DATA_HELD, "status": "True", **details}
     return {**claim, "metadata": metadata, "status": status}
 
 
 def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
     """Returns the bytes that a workload's node must have free for the claims that it names and that are on no node yet.
 
-    Several replicas would each ask for it, and end up on one node all the same: they ask for nothing.
+    A workload with several replicas gets 0: they share one node, and each would reserve the room again.
     """
-    found = [store.find(KIND, workload.namespace, name) for name in named_claims(workload.template or {})]
-    new = [claim["spec"] for claim in found if claim is not None and claim["spec"] and not any(places_of(claim))]
-    return sum(parse_bytes(size_of(spec)) for spec in new) if workload.replicas == 1 else 0
+    claims = [store.find(KIND, workload.namespace, name) for name in named_claims(workload.template or {})]
+    unplaced = [claim["spec"] for claim in claims if claim is not None and claim["spec"] and not any(places_of(claim))]
+    return sum(parse_bytes(size_of(spec)) for spec in unplaced) if workload.replicas == 1 else 0
 
 
 def held_condition(claim: Obj) -> Obj | None:
@@ -67,7 +70,7 @@ def held_condition(claim: Obj) -> Obj | None:
     return (claim.get("status") or {}).get(_HELD) if waits else None
 
 
-def shown(claim: Obj, store: ObjectStore, clock: Clock | None = None) -> Obj:
+def to_kubernetes(claim: Obj, store: ObjectStore, clock: Clock | None = None) -> Obj:
     """Returns the claim as Kubernetes shows it.
 
     Its spec stays as it was written, so that a client that compares finds no difference.
@@ -78,7 +81,7 @@ def shown(claim: Obj, store: ObjectStore, clock: Clock | None = None) -> Obj:
         modes = claim["spec"].get("accessModes") or ["ReadWriteOnce"]
         status |= {"accessModes": modes, "capacity": {"storage": size_of(claim["spec"])}, "veilNode": node_name(place, store)}
     now_s = (clock or SystemClock()).now_s()
-    if conditions := [one for one in (held_condition(claim), backup_condition(claim, store, now_s)) if one]:
+    if conditions := [condition for condition in (held_condition(claim), backup_condition(claim, store, now_s)) if condition]:
         status["conditions"] = conditions
     if backed := backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"]):
         status["veilBackup"] = backup_status(backed, state_of(backed, store))

@@ -23,9 +23,9 @@ from veil.mesh.places import member_at
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
 from veil.objects.claims import views
-from veil.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed
+from veil.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed_directories
 from veil.objects.claims.undeleting import Undeleting
-from veil.objects.claims.uses import begun_at, instances_using, places_for, workloads_using
+from veil.objects.claims.uses import instances_using, places_for, running_place, workloads_using
 from veil.objects.contents import Contents
 from veil.objects.writer import ChainWriter
 from veil.store.backup_records import RECORD, is_record
@@ -76,28 +76,28 @@ class ClaimWriter:
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Raises what :meth:`apply` would raise before it sends anything."""
         self._writer.check(self._with_claims(wanted, live), live)
-        self._spared(wanted, live)
+        self._claims_to_spare(wanted, live)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object. A new workload goes where its claims are, and a new claim says if it waits for held data."""
-        await asyncio.gather(*map(self.write, self._spared(wanted, live)))
+        await asyncio.gather(*map(self.write, self._claims_to_spare(wanted, live)))
         written = await self._writer.apply(self._with_claims(wanted, live), live)
-        if live is None and written["kind"] == KIND and (held := views.awaited(written, self._projection)):
-            remark(f"no program starts on this claim yet: {views.ways_out(held)}")
+        if live is None and written["kind"] == KIND and (held := views.blocking_claim(written, self._projection)):
+            remark(f"no program starts on this claim yet: {views.explain_wait(held)}")
         return written
 
     async def write(self, obj: Obj) -> None:
         """Anchors ``obj``, which was made from the stored one if it has a uid, and stores it ahead of the reader."""
         key = obj["kind"], obj["metadata"]["namespace"], obj["metadata"]["name"]
         written = await self.apply(Admitted.of(obj), obj if "uid" in obj["metadata"] else None)
-        shown = self._store.find(*key)
-        if shown is None or shown["metadata"].get("generation", 0) < written["metadata"]["generation"]:
+        stored = self._store.find(*key)
+        if stored is None or stored["metadata"].get("generation", 0) < written["metadata"]["generation"]:
             self._store.put(written)
 
-    def _spared(self, wanted: Admitted, live: Obj | None) -> list[Obj]:
-        """Raises Forbidden if this node cannot write one of them."""
+    def _claims_to_spare(self, wanted: Admitted, live: Obj | None) -> list[Obj]:
+        """Returns the claims to exempt from a new retention policy. Raises Forbidden if this node cannot read one of them."""
         spared = spared_claims(live, wanted.spec, self._store) if live and live["kind"] == "Workload" else []
-        if unread := [one["metadata"]["name"] for one in spared if not one["spec"]]:
+        if unread := [claim["metadata"]["name"] for claim in spared if not claim["spec"]]:
             hint = "ask one of the namespace's home nodes"
             raise Forbidden(f"this node cannot keep the new retention policy from deleting the claim {unread[0]}", hint=hint)
         return spared
@@ -123,42 +123,46 @@ class ClaimWriter:
 
         A node before 0.8.0 waits for no held data. So while there may be one, no node gets a replica that has to wait.
         """
-        places, waiting = places_for(workload, self._store, self.finds_claims), self._awaiting_data(workload)
+        places, waiting = places_for(workload, self._store, self.finds_claims), self._blocked_replicas(workload)
         if not waiting or all(self.finds_claims(place_of(peer)) for peer in self._projection.members()):
             return places
-        found = dict(enumerate(places or ())) | dict.fromkeys(waiting, APART)
-        return tuple(found.get(replica, "") for replica in range(max(found) + 1))
+        by_replica = dict(enumerate(places or ())) | dict.fromkeys(waiting, APART)
+        return tuple(by_replica.get(replica, "") for replica in range(max(by_replica) + 1))
 
-    def _awaiting_data(self, workload: Obj) -> set[int]:
+    def _blocked_replicas(self, workload: Obj) -> set[int]:
         """Returns the replicas of a StatefulSet that have to wait for the data of a deleted claim."""
         namespace, waiting = workload["metadata"]["namespace"], set[int]()
         for volume in own_volumes(workload) if goes_by_claims(workload) and self._projection.deleted() else ():
             for replica in range(workload["spec"]["replicas"]):
                 name = own_address(workload, volume, replica).claim
                 claim = self._store.find(KIND, namespace, name) or {"metadata": {"namespace": namespace, "name": name}}
-                waiting |= {replica} if views.awaited(claim, self._projection) else set()
+                if views.blocking_claim(claim, self._projection):
+                    waiting.add(replica)
         return waiting
 
     def _may_go_by_claims(self, workload: Obj) -> bool:
-        """False in a cluster that is too old for it. Raises Conflict there if the workload would pass data by."""
+        """True if a StatefulSet can find its data through claims here.
+
+        If not, raises Conflict where it would ignore a claim's data.
+        """
         namespace = workload["metadata"]["namespace"]
-        if not (way_out := self.obstacle(namespace)):
+        if not (hint := self.obstacle(namespace)):
             return True
-        present = [one["metadata"]["name"] for one in self._store.list(KIND, namespace) if place_of_claim(one)]
-        deleted = (one.envelope for one in deleted_claims(self._projection) if one.is_held)
-        held = [one.name for one in deleted if one.namespace == namespace]
-        if passed := [name for name in (*present, *held) if as_own(workload, name)]:
-            raise Conflict(f"the claim {passed[0]} has data, and this cluster would start the replica without it", hint=way_out)
+        present = [claim["metadata"]["name"] for claim in self._store.list(KIND, namespace) if place_of_claim(claim)]
+        deleted = (claim.envelope for claim in deleted_claims(self._projection) if claim.is_held)
+        held = [envelope.name for envelope in deleted if envelope.namespace == namespace]
+        if ignored := [name for name in (*present, *held) if as_own(workload, name)]:
+            raise Conflict(f"the claim {ignored[0]} has data, and this cluster would start the replica without it", hint=hint)
         return False
 
     def obstacle(self, namespace: str) -> str:
         """Returns what has to happen before the namespace's StatefulSets can go by their claims; empty if they can."""
         if not reads_extensible(self._projection.policy()):
             return least_version_hint()
-        where = namespace_id(namespace)
+        space_id = namespace_id(namespace)
         return (
             ""
-            if self._acting.of(where) == self._acting.of(where, compatibility.CLAIM_OBJECTS)
+            if self._acting.of(space_id) == self._acting.of(space_id, compatibility.CLAIM_OBJECTS)
             else f"update its home nodes to {_SINCE}"
         )
 
@@ -179,54 +183,59 @@ class ClaimWriter:
         if obj["kind"] == "Workload" and keeps_claims(obj):
             await self._leave_claims(obj)
         if obj["kind"] == "Namespace":
-            self._writer.require_blocks()  # a standby channel would empty it, and then it could not go
-            await self._empty(obj["metadata"]["name"])
+            self._writer.require_blocks()  # a standby channel would empty the namespace, but could not delete it
+            await self._empty_namespace(obj["metadata"]["name"])
         return await self._writer.delete(obj)
 
     async def _delete_claim(self, claim: Obj) -> bool:
-        """Raises Conflict if the claim's StatefulSet would not notice its deletion."""
+        """Deletes a claim; False if it waits. Raises Conflict if its StatefulSet would not notice the deletion."""
         name = claim["metadata"]["name"]
         users = list(workloads_using(claim, self._store)) if place_of_claim(claim) else []
-        for one in (one for one in users if not goes_by_claims(one) and as_own(one, name) == address_of(claim)):
-            hint = self.obstacle(claim["metadata"]["namespace"]) or "try again in a moment"
-            raise Conflict(f"StatefulSet {one['metadata']['name']} does not go by its claims yet", hint=hint)
+        for workload in users:
+            if not goes_by_claims(workload) and as_own(workload, name) == address_of(claim):
+                hint = self.obstacle(claim["metadata"]["namespace"]) or "try again in a moment"
+                raise Conflict(f"StatefulSet {workload['metadata']['name']} does not go by its claims yet", hint=hint)
         is_gone = await self._writer.delete(claim, waits=bool(users))
-        if running := sorted({one["spec"]["workload"] for one in instances_using(claim, self._store) if begun_at(one)}):
+        if running := sorted(
+            {instance["spec"]["workload"] for instance in instances_using(claim, self._store) if running_place(instance)}
+        ):
             remark(f"the claim {name} stays until the pods of {', '.join(running)} are gone")
         return is_gone
 
     async def _leave_claims(self, workload: Obj) -> None:
-        """Gives each directory a claim, where the home node has not yet."""
+        """Gives each directory of a StatefulSet a claim, unless the home node has done so."""
         name = workload["metadata"]["name"]
         if not goes_by_claims(workload):
             if not own_volumes(workload) and not self._has_claims(workload):
                 hint = f"ask a home node that runs {_SINCE} or later"
                 raise Conflict(f"{name} may have data that no claim names yet, so nothing was deleted", hint=hint)
             await asyncio.gather(*map(self.write, lacking_claims(workload, self._store)))
-        if left := unclaimed(workload, self._store):
+        if names := unclaimed_directories(workload, self._store):
             raise Conflict(
-                f"{name} has its own data under the name {left[0]}, and another claim has that name, so nothing was deleted",
-                hint=f"save what you need of pvc/{left[0]}, delete that claim, and try again",
+                f"{name} has its own data under the name {names[0]}, and another claim has that name, so nothing was deleted",
+                hint=f"save what you need of pvc/{names[0]}, delete that claim, and try again",
             )
         for place in {place for place in places_of(workload) if place not in ("", APART) and not self.finds_claims(place)}:
             node = views.node_name(place, self._store) or "a node that has left"
             remark(f"its claims stay, but {node} removes their data in {HELD_S // 86400} days unless it runs {_SINCE} by then")
 
-    def _has_claims(self, unread: Obj) -> bool:
+    def _has_claims(self, workload: Obj) -> bool:
         """True if each replica with data has a claim, as far as a node can tell that cannot read the template."""
-        uid, claims = UUID(unread["metadata"]["uid"]).bytes, self._store.list(KIND, unread["metadata"]["namespace"])
-        with_claims = {address.replica for one in claims if (address := address_of(one)).uid == uid}
-        return all(replica in with_claims for replica, place in enumerate(places_of(unread)) if place)
+        uid, claims = UUID(workload["metadata"]["uid"]).bytes, self._store.list(KIND, workload["metadata"]["namespace"])
+        with_claims = {address.replica for claim in claims if (address := address_of(claim)).uid == uid}
+        return all(replica in with_claims for replica, place in enumerate(places_of(workload)) if place)
 
-    async def _empty(self, namespace: str) -> None:
+    async def _empty_namespace(self, namespace: str) -> None:
         """Deletes what Veil made in a namespace that has nothing else left: as in Kubernetes, claims end with their namespace."""
-        where = namespace_id(namespace)
-        inside = [
-            row for row in self._projection.objects() if namespace_of(row.object_id) == where and row.kind != KINDS["Namespace"]
+        space_id = namespace_id(namespace)
+        rows = [
+            row
+            for row in self._projection.objects()
+            if namespace_of(row.object_id) == space_id and row.kind != KINDS["Namespace"]
         ]
-        claims = [one for one in self._store.list(KIND, namespace) if is_terminating(one) or is_made(one)]
-        made = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
-        if len(made) == len(inside):
-            await asyncio.gather(*(self.release(one) if is_terminating(one) else self._writer.delete(one) for one in made))
-            for name in (one["metadata"]["name"] for one in claims if place_of_claim(one)):
+        claims = [claim for claim in self._store.list(KIND, namespace) if is_terminating(claim) or is_made(claim)]
+        generated = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
+        if len(generated) == len(rows):
+            await asyncio.gather(*(self.release(obj) if is_terminating(obj) else self._writer.delete(obj) for obj in generated))
+            for name in (claim["metadata"]["name"] for claim in claims if place_of_claim(claim)):
                 remark(f"the claim {name} ends with its namespace: its node holds the data for {HELD_S // 86400} days")

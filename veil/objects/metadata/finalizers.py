@@ -23,8 +23,8 @@ UNREAD = WITHHELD
 _BUILT_IN = frozenset(name for names in FINALIZERS.values() for name in names)
 
 
-def of_programs(finalizers: Iterable[str]) -> list[str]:
-    """Returns those that only a client removes."""
+def client_finalizers(finalizers: Iterable[str]) -> list[str]:
+    """Returns the finalizers that only a client removes."""
     return [name for name in finalizers if name not in _BUILT_IN and name not in CASCADES]
 
 
@@ -35,8 +35,8 @@ def cascade_in(finalizers: Iterable[str]) -> str:
 
 def finalizers_of(obj: Obj) -> list[str]:
     """Returns the finalizers of a stored object. Releases before 0.8.0 stored any value there."""
-    listed = obj["metadata"].get("finalizers")
-    return [name for name in listed if isinstance(name, str)] if isinstance(listed, list) else []
+    finalizers = obj["metadata"].get("finalizers")
+    return [name for name in finalizers if isinstance(name, str)] if isinstance(finalizers, list) else []
 
 
 def is_waiting(obj: Obj) -> bool:
@@ -62,7 +62,7 @@ def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_endin
     if steering.held and not is_known:
         names.append(UNREAD)
     elif not steering.held and (steering.notes or steering.deleted_at):
-        names = [name for name in names if not of_programs([name])]
+        names = [name for name in names if not client_finalizers([name])]
     rest = {
         key: value for key, value in metadata.items() if key != "finalizers" and (is_ending or not key.startswith("deletion"))
     }

@@ -1,7 +1,7 @@
 """An object's notes are its annotations, finalizers and owner references, as one sealed part that the envelope names. Pure.
 
-A stored object says in one annotation, which no client sees, which notes it shows. So a node that wrote them knows them without
-a key, and annotations that only this node has stay when others' notes arrive.
+A hidden annotation on the stored object records which notes it shows. So the node that wrote them knows them without a key, and
+annotations that only this node has survive when new notes arrive.
 """
 
 import msgspec
@@ -38,10 +38,10 @@ class ObjectNotes(msgspec.Struct, frozen=True, omit_defaults=True):
     finalizers: list[str] = []
     references: list[Obj] = []
     owners: dict[str, Owner] = {}
-    """By the uid in a reference. A reference without an entry names nothing that was ever here, and deletes nothing."""
+    """The owners, by the uid in their reference. A reference without an entry never matched an object, and causes no deletion."""
 
 
-class _Shown(msgspec.Struct, frozen=True, omit_defaults=True):
+class _NotesMark(msgspec.Struct, frozen=True, omit_defaults=True):
     digest: bytes = b""
     annotations: list[str] = []
     owners: dict[str, Owner] = {}
@@ -51,12 +51,12 @@ def notes_of(obj: Obj) -> ObjectNotes:
     """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
     metadata = obj["metadata"]
     listed, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
-    references = [one for one in listed if isinstance(one, dict)] if isinstance(listed, list) else []
+    references = [reference for reference in listed if isinstance(reference, dict)] if isinstance(listed, list) else []
     return ObjectNotes(
         annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},
         finalizers=[name for name in finalizers_of(obj) if name != FINALIZER],
         references=references,
-        owners={uid: owner for uid, owner in _shown(metadata).owners.items() if uid in map(uid_in, references)},
+        owners={uid: owner for uid, owner in _read_mark(metadata).owners.items() if uid in map(uid_in, references)},
     )
 
 
@@ -66,18 +66,18 @@ def uid_in(reference: Obj) -> str:
 
 def shown_digest(metadata: Obj) -> bytes:
     """Returns the digest of the notes that ``metadata`` shows; empty if it shows only this node's."""
-    return _shown(metadata).digest
+    return _read_mark(metadata).digest
 
 
 def with_notes(metadata: Obj, notes: ObjectNotes, digest: bytes) -> Obj:
     """Returns ``metadata`` with ``notes`` in place of those before. Annotations that were never shared stay."""
-    before = _shown(metadata)
+    before = _read_mark(metadata)
     if before.digest == digest:
         return metadata
     shared = {name: text for name, text in notes.annotations.items() if name not in OWN_ANNOTATIONS}
     replaced = set(before.annotations)
     local = {name: text for name, text in (metadata.get("annotations") or {}).items() if name not in replaced}
-    mark = msgspec.json.encode(_Shown(digest, sorted(shared), notes.owners), order="deterministic").decode()
+    mark = msgspec.json.encode(_NotesMark(digest, sorted(shared), notes.owners), order="deterministic").decode()
     finalizers = [*notes.finalizers, *(name for name in finalizers_of({"metadata": metadata}) if name == FINALIZER)]
     fields = zip(FIELDS, (local | shared | {SHOWN_NOTES: mark}, finalizers, notes.references), strict=True)
     return {key: value for key, value in metadata.items() if key not in FIELDS} | {key: value for key, value in fields if value}
@@ -92,7 +92,7 @@ def for_clients(obj: Obj) -> Obj:
     return {**obj, "metadata": metadata | ({"annotations": rest} if rest else {})}
 
 
-def following(instance: Obj, pod: Obj) -> Obj:
+def with_pod_notes(instance: Obj, pod: Obj) -> Obj:
     """Returns the Instance of a single Pod, marked with the Pod's notes. Clients watch and compare the Instance's version."""
     if not (mark := shown_digest(pod["metadata"]).hex() + pod["metadata"].get("deletionTimestamp", "")):
         return instance
@@ -100,9 +100,9 @@ def following(instance: Obj, pod: Obj) -> Obj:
     return {**instance, "metadata": {**instance["metadata"], "annotations": annotations}}
 
 
-def _shown(metadata: Obj) -> _Shown:
+def _read_mark(metadata: Obj) -> _NotesMark:
     text = (metadata.get("annotations") or {}).get(SHOWN_NOTES)
     try:
-        return msgspec.json.decode(str(text), type=_Shown) if text else _Shown()
+        return msgspec.json.decode(str(text), type=_NotesMark) if text else _NotesMark()
     except msgspec.DecodeError:
-        return _Shown()
+        return _NotesMark()

@@ -1,6 +1,6 @@
 """Says what has become of an owner, and which objects depend on one.
 
-The chain decides, because the store may not show an object yet. Whatever this node cannot tell counts as still there.
+The chain decides, because the store may not show an object yet. In doubt, an owner counts as existing.
 """
 
 from uuid import UUID
@@ -31,7 +31,7 @@ def row_of(obj: Obj, projection: Projection) -> ObjectRow | None:
     )
 
 
-def living(owner: Owner, namespace: str, projection: Projection) -> Envelope | None:
+def owner_envelope(owner: Owner, namespace: str, projection: Projection) -> Envelope | None:
     """Returns the owner's envelope while the chain has it."""
     row = projection.object(KINDS[owner.kind], object_id(namespace, owner.name))
     envelope = envelope_of(row) if row is not None else None
@@ -42,27 +42,31 @@ def is_gone(owner: Owner, namespace: str, projection: Projection) -> bool:
     """True if the owner was deleted. Through a state channel, a dependent can arrive ahead of its owner."""
     key = KINDS[owner.kind], object_id(namespace, owner.name)
     if (row := projection.object(*key)) is not None:
-        return row.generation > owner.generation and envelope_of(row) is not None and not living(owner, namespace, projection)
+        return (
+            row.generation > owner.generation
+            and envelope_of(row) is not None
+            and not owner_envelope(owner, namespace, projection)
+        )
     return not names_channel(projection.policy()) or projection.last_generation(*key) >= owner.generation
 
 
 def dependents_in(namespace: str, store: ObjectStore, projection: Projection) -> dict[str, list[Obj]] | None:
     """Returns a namespace's dependents by their owners' uids; None while this node does not know the owners of one."""
-    found: dict[str, list[Obj]] = {}
-    where = namespace_id(namespace)
+    dependents: dict[str, list[Obj]] = {}
+    space_id = namespace_id(namespace)
     for row in (row for kind in ANCHORED_KINDS for row in projection.objects(KINDS[kind])):
-        if namespace_of(row.object_id) == where and (envelope := envelope_of(row)) is not None and envelope.steering.owned:
+        if namespace_of(row.object_id) == space_id and (envelope := envelope_of(row)) is not None and envelope.steering.owned:
             obj = store.find(envelope.kind, namespace, envelope.name)
             if obj is None or shown_digest(obj["metadata"]) != envelope.steering.notes:
                 return None
             for uid in {owner.uid for owner in notes_of(obj).owners.values()} - {obj["metadata"]["uid"]}:
-                found.setdefault(uid, []).append(obj)
-    return found
+                dependents.setdefault(uid, []).append(obj)
+    return dependents
 
 
 def has_pods(obj: Obj, store: ObjectStore) -> bool:
     """True for a Workload with an Instance whose programs may still run."""
-    return obj["kind"] == "Workload" and not all(observed_of(one).has_ended for one in instances_of(obj, store))
+    return obj["kind"] == "Workload" and not all(observed_of(instance).has_ended for instance in instances_of(obj, store))
 
 
 def awaits_node(obj: Obj, steering: Steering, store: ObjectStore, now_s: float) -> bool:
@@ -71,5 +75,5 @@ def awaits_node(obj: Obj, steering: Steering, store: ObjectStore, now_s: float) 
         return False
     if not (instances := instances_of(obj, store)):
         return not steering.deleted_at or now_s < steering.deleted_at + (steering.grace or 0) + UNREPORTED_MAX_S
-    unfinished = (one.get("status") or {} for one in instances if not observed_of(one).has_ended)
+    unfinished = (instance.get("status") or {} for instance in instances if not observed_of(instance).has_ended)
     return any("peer" in status or not steering.deleted_at for status in unfinished)

@@ -37,18 +37,18 @@ class NotesResealing:
         self._acting = acting
         self._annotate = annotate
         self._readers: dict[bytes, frozenset[PeerId]] = {}
-        """By the digest of each part that the last look found."""
+        """The home nodes that can read each sealed part, by its digest, as of the last sync."""
 
     async def sync(self) -> None:
         """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
-        known, self._readers = self._readers, {}
+        cached, self._readers = self._readers, {}
         for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
             envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
             if envelope is None or not (digest := Digest(envelope.steering.notes)) or self._peer not in homes:
                 continue
             try:
-                readers = self._readers[digest] = known.get(digest) or await self._contents.readers(envelope, digest)
-                if not readers.issuperset(homes) and self._acting.among(one for one in homes if one in readers) == self._peer:
+                readers = self._readers[digest] = cached.get(digest) or await self._contents.readers(envelope, digest)
+                if not readers.issuperset(homes) and self._acting.among(home for home in homes if home in readers) == self._peer:
                     await self._seal(envelope)
             except VeilError as error:
                 log.info("the metadata of %s is not sealed to a new home node yet: %s", envelope.name, error.message)

@@ -17,9 +17,9 @@ from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.contents import Contents
-from veil.objects.metadata.finalizers import FOREGROUND, UNREAD, cascade_in, deletion_grace_s, finalizers_of, of_programs
+from veil.objects.metadata.finalizers import FOREGROUND, UNREAD, cascade_in, client_finalizers, deletion_grace_s, finalizers_of
 from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest, uid_in
-from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, living
+from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, owner_envelope
 from veil.objects.sealing import Homes, seal_to_homes
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -30,7 +30,7 @@ from veil.wire.objects import Body, Envelope
 from veil.wire.policy import least_version_in
 from veil.wire.steering import Steering
 
-_KEPT = ("notes", "held", "owned", "deleted_at", "cascade", "stopping", "grace")
+_CARRIED_OVER = ("notes", "held", "owned", "deleted_at", "cascade", "stopping", "grace")
 _ASK_A_HOME = "ask one of the namespace's home nodes"
 
 
@@ -42,12 +42,12 @@ class NotedEnvelope(NamedTuple):
     content: bytes = b""
 
 
-def carried_over(envelope: Envelope, before: Envelope | None) -> Envelope:
+def carry_over_metadata(envelope: Envelope, before: Envelope | None) -> Envelope:
     """Returns ``envelope`` with what ``before`` says of notes and deletion."""
-    return steered(envelope, **{name: getattr(before.steering, name) for name in _KEPT}) if before else envelope
+    return with_steering(envelope, **{name: getattr(before.steering, name) for name in _CARRIED_OVER}) if before else envelope
 
 
-def steered(envelope: Envelope, **fields: object) -> Envelope:
+def with_steering(envelope: Envelope, **fields: object) -> Envelope:
     return replace(envelope, steering=replace(envelope.steering, **fields))
 
 
@@ -67,10 +67,13 @@ class Sharing:
 
     @property
     def _is_on(self) -> bool:
-        """An older node would delete an object in spite of its finalizers."""
+        """True if the cluster's least version shares metadata.
+
+        An older node would delete an object in spite of its finalizers.
+        """
         return SHARED_METADATA.is_in(least_version_in(self._projection.policy()))
 
-    async def noted(
+    async def attach_notes(
         self, envelope: Envelope, notes: ObjectNotes | None, live: Obj | None, homes: Homes, *, insists: bool
     ) -> NotedEnvelope:
         """Returns ``envelope`` with ``notes``. Annotations that cannot be shared stay here, unless the client ``insists``.
@@ -80,13 +83,16 @@ class Sharing:
         if notes is None:
             return NotedEnvelope(envelope)
         steering, before = envelope.steering, notes_of(live) if live else ObjectNotes()
-        guards = (of_programs(notes.finalizers), notes.references) != (of_programs(before.finalizers), before.references)
+        affects_deletion = (client_finalizers(notes.finalizers), notes.references) != (
+            client_finalizers(before.finalizers),
+            before.references,
+        )
         if steering.cascade and steering.cascade not in notes.finalizers:
-            envelope = steered(envelope, cascade="")
-        if steering.deleted_at and not of_programs(notes.finalizers):
-            envelope = steered(envelope, held=False)  # also without a key, or lost notes would keep the object for good
+            envelope = with_steering(envelope, cascade="")
+        if steering.deleted_at and not client_finalizers(notes.finalizers):
+            envelope = with_steering(envelope, held=False)  # also without a key, or lost notes would keep the object for good
         if not (self._is_on or steering.notes):
-            if guards or insists:
+            if affects_deletion or insists:
                 remark(
                     "only this node has the annotations, and finalizers and ownerReferences have no effect, until an "
                     f"administrator runs `veil policy set --least-version {SHARED_METADATA.version}`"
@@ -95,52 +101,54 @@ class Sharing:
         if steering.notes and live and shown_digest(live["metadata"]) != steering.notes:
             if envelope.steering != steering:
                 return NotedEnvelope(envelope)
-            if not await self._may_replace_unread(envelope, homes, insists=insists or guards):
+            if not await self._may_replace_unread(envelope, homes, insists=insists or affects_deletion):
                 return NotedEnvelope(envelope)
         try:
-            return self._sealed(envelope, notes, before, homes)
+            return self._seal_notes(envelope, notes, before, homes)
         except LimitExceeded as error:
-            if guards or insists:
+            if affects_deletion or insists:
                 raise LimitExceeded(f"the metadata is too large: {error.message}", hint="shorten the annotations") from error
             remark(f"only this node has the annotations: {error.message}")
             return NotedEnvelope(envelope)
 
     async def _may_replace_unread(self, envelope: Envelope, homes: Homes, *, insists: bool) -> bool:
-        """True on a home node if none of the present ones has a key."""
-        what = f"the present annotations, finalizers and owners of {envelope.kind} {envelope.name}"
+        """True if this node may replace notes that it cannot read: it is a home node, and no present home node has their key."""
+        subject = f"the present annotations, finalizers and owners of {envelope.kind} {envelope.name}"
         if self._mesh.peer_id in homes.peers:
             with suppress(Unavailable, Untrusted):
                 if (await self._contents.readers(envelope, Digest(envelope.steering.notes))).isdisjoint(homes.peers):
                     return True
                 if await self._contents.notes(envelope) is not None:
-                    raise Conflict.overtaken(f"this node does not show {what} yet", hint="try again in a moment")
+                    raise Conflict.overtaken(f"this node does not show {subject} yet", hint="try again in a moment")
         if insists:
-            raise Forbidden(f"this node cannot read {what}, so it cannot change them", hint=_ASK_A_HOME)
-        remark(f"only this node has your annotations, because it cannot read {what}: {_ASK_A_HOME}")
+            raise Forbidden(f"this node cannot read {subject}, so it cannot change them", hint=_ASK_A_HOME)
+        remark(f"only this node has your annotations, because it cannot read {subject}: {_ASK_A_HOME}")
         return False
 
-    def _sealed(self, envelope: Envelope, notes: ObjectNotes, before: ObjectNotes, homes: Homes) -> NotedEnvelope:
+    def _seal_notes(self, envelope: Envelope, notes: ObjectNotes, before: ObjectNotes, homes: Homes) -> NotedEnvelope:
         owners = {
             uid: owner
             for uid, owner in notes.owners.items()
-            if uid in before.owners or living(owner, envelope.namespace, self._projection)
+            if uid in before.owners or owner_envelope(owner, envelope.namespace, self._projection)
         }
-        for one in (one for one in notes.references if uid_in(one) not in owners and one not in before.references):
-            remark(
-                f"metadata.ownerReferences: this namespace has no {one.get('kind', 'object')} {one.get('name', '')} with that "
-                f"uid that can own objects, so {envelope.name} stays until you delete it"
-            )
+        for reference in notes.references:
+            if uid_in(reference) not in owners and reference not in before.references:
+                owner_name = f"{reference.get('kind', 'object')} {reference.get('name', '')}"
+                remark(
+                    f"metadata.ownerReferences: this namespace has no {owner_name} with that "
+                    f"uid that can own objects, so {envelope.name} stays until you delete it"
+                )
         notes = replace(notes, owners=owners, finalizers=[name for name in notes.finalizers if name != UNREAD])
         content = seal_to_homes(Body(spec=msgspec.to_builtins(notes)), "template", envelope.object_id, homes)
-        held = bool(of_programs(notes.finalizers))
-        return NotedEnvelope(steered(envelope, notes=sha256(content), held=held, owned=bool(owners)), notes, content)
+        held = bool(client_finalizers(notes.finalizers))
+        return NotedEnvelope(with_steering(envelope, notes=sha256(content), held=held, owned=bool(owners)), notes, content)
 
-    def marked(self, envelope: Envelope, obj: Obj, cascade: str, grace_s: int | None = None) -> Envelope | None:
+    def mark_deleted(self, envelope: Envelope, obj: Obj, cascade: str, grace_s: int | None = None) -> Envelope | None:
         """Returns the envelope of an object whose deletion has to wait; None if the registry can delete it now."""
         steering, now_s = envelope.steering, int(SystemClock().now_s())
         is_held = steering.held or awaits_node(obj, steering, self._store, now_s)
         if is_once(obj) and (grace_s is not None or not steering.deleted_at):
-            envelope = steered(envelope, grace=deletion_grace_s(obj, grace_s))
+            envelope = with_steering(envelope, grace=deletion_grace_s(obj, grace_s))
         if steering.deleted_at:
             return envelope if is_held or steering.cascade else None
         cascade = cascade or cascade_in(finalizers_of(obj))
@@ -149,19 +157,22 @@ class Sharing:
         if not (is_held or cascade) or self._has_contents(envelope):
             return None
         stopping = envelope.kind == "Workload" and (cascade == FOREGROUND or (is_bare(obj["spec"]) and not steering.ended))
-        return steered(envelope, deleted_at=now_s, cascade=cascade, stopping=stopping and not is_once(obj))
+        return with_steering(envelope, deleted_at=now_s, cascade=cascade, stopping=stopping and not is_once(obj))
 
     def _has_contents(self, envelope: Envelope) -> bool:
-        """True for a Namespace whose deletion the registry refuses. It must not linger, to end when it is empty by chance."""
+        """True for a Namespace that still has objects.
+
+        Its deletion must fail now, and not happen later when it is empty by chance.
+        """
         rows = self._projection.objects() if envelope.kind == "Namespace" else ()
         return sum(namespace_of(row.object_id) == namespace_of(envelope.object_id) for row in rows) > 1
 
     def _has_dependents(self, obj: Obj, *, with_pods: bool) -> bool:
-        """True unless this node knows of none."""
+        """True if the object has dependents, or if this node cannot tell."""
         metadata = metadata_of(obj)
         if obj["kind"] == "Namespace":
             return False
         if with_pods and self._is_on and obj["kind"] == "Workload" and (withheld_from(obj) or has_pods(obj, self._store)):
             return True
-        found = dependents_in(metadata["namespace"], self._store, self._projection)
-        return found is None or metadata["uid"] in found
+        dependents = dependents_in(metadata["namespace"], self._store, self._projection)
+        return dependents is None or metadata["uid"] in dependents

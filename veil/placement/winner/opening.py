@@ -13,7 +13,7 @@ from typing import Literal
 
 from veil.errors import LimitExceeded, Untrusted
 from veil.fhe.sharing import join_secret
-from veil.objects.padded import is_of
+from veil.objects.padded import matches_resources
 from veil.objects.sealing import demand_of
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
@@ -56,7 +56,7 @@ def is_asked_for(local: Local, opened: Open, figures: Resources, key: Secret) ->
 
 def _is_of(content: bytes, figures: Resources, parts: EpochParts, key: Secret) -> bool:
     try:
-        return is_of(decode(content, Demand), figures, parts.encryptor, key)
+        return matches_resources(decode(content, Demand), figures, parts.encryptor, key)
     except Untrusted:
         return False
 

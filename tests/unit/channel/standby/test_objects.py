@@ -79,13 +79,13 @@ async def test_secrets_and_jobs_change_and_a_finished_job_stays_finished(home):
         [home.founders.second.node.peer, home.founders.gamma.node.peer],
     )
     assert desired_of(await home.apply(job(backoffLimit=9))).is_over
-    demand = home.writer.demands.anchored(HELLO, EPOCH)
+    demand = home.writer.demands.find(HELLO, EPOCH)
     for kind, value in itertools.product(("Secret", "ConfigMap"), ("b2xk", "bmV3")):
         assert (await home.apply(holding(kind, value)))["spec"]["data"] == {"key": value}
     assert await home.writer.delete(await home.read("ConfigMap"))
     await home.founders.go_on()
     assert home.founders.alpha.channel.unrecorded() == []
-    assert home.writer.demands.anchored(HELLO, EPOCH) == demand
+    assert home.writer.demands.find(HELLO, EPOCH) == demand
     assert desired_of(await home.read("Workload")).is_over
     assert ((await home.read("Secret"))["spec"]["data"], await home.read("ConfigMap")) == ({"key": "bmV3"}, None)
 

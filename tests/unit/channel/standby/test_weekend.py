@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from tests.unit.channel.standby.founders import Founders, essence, founded
-from veil.objects.overtaking import despite_others
+from veil.objects.overtaking import retry_if_overtaken
 
 pytestmark = pytest.mark.looptime
 
@@ -22,10 +22,10 @@ class History:
         machine = self.random.choice([machine for machine in self.founders.machines if machine is not off])
         name = self.random.choice(list(self.acknowledged))
         if self.acknowledged[name] is not None and self.random.random() < 0.3:
-            self.acknowledged[name] = await despite_others(partial(machine.delete, name))
+            self.acknowledged[name] = await retry_if_overtaken(partial(machine.delete, name))
         else:
             version, replicas = self.random.randrange(3), self.random.randrange(9)
-            self.acknowledged[name] = await despite_others(partial(machine.apply, version, replicas, name))
+            self.acknowledged[name] = await retry_if_overtaken(partial(machine.apply, version, replicas, name))
             assert self.acknowledged[name] is not None
 
     async def standstill(self, changes: int, pause_s: float) -> None:

@@ -15,7 +15,7 @@ from veil.manifest.kubernetes.volume_claims import KIND, asked_of
 from veil.manifest.steering import origin_text
 from veil.node.backups.choice import FIRST_COPY_AFTER_S
 from veil.node.backups.leftovers import LEFT_S
-from veil.objects.claims.views import awaited
+from veil.objects.claims.views import blocking_claim
 from veil.store.backup_records import RECORD, rules_name, state_name
 from veil.types import Obj
 from veil.wire.objects import Envelope, encode_envelope, object_id
@@ -126,7 +126,7 @@ async def test_a_restore_ends_the_wait_for_held_data_and_one_that_fails_does_not
     home.store.put({**home.store.get(KIND, "default", "files"), "status": {}})
 
     def waits() -> bool:
-        return awaited(home.store.get(KIND, "default", "files"), world.projection) is not None
+        return blocking_claim(home.store.get(KIND, "default", "files"), world.projection) is not None
 
     assert waits()
     home.faults = {"restore": Refused("the repository is damaged")} if fails else {}

@@ -13,7 +13,7 @@ from veil.manifest.claims import terminating
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, bound_together, chosen_copy
 from veil.node.backups.restores import NODE_WAIT_S
-from veil.objects.claims.views import shown
+from veil.objects.claims.views import to_kubernetes
 from veil.store.backup_records import RECORD, as_record, state_in, state_name
 from veil.wire.peers.backups import ListedCopy
 from veil.wire.steering import place_of
@@ -50,7 +50,7 @@ async def test_claims_leave_a_lost_node_together_also_if_the_home_node_restarts(
     home = await copied("files", "index")
     web = naming(home, "files", "index")
     home.dead.add(OLD)
-    notes = list(backup_notes(web, 0, [shown(one, home.store) for one in home.store.list(KIND)]))
+    notes = list(backup_notes(web, 0, [to_kubernetes(one, home.store) for one in home.store.list(KIND)]))
     assert f"{home.status()['newestCopyTime']}. If its node is gone for good: veil restore pvc/files" in notes[0]
     await home.backups.restore("default", "files", "")
     await home.run(20)

@@ -13,7 +13,7 @@ from veil.errors import ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.renewal import renew_rules
-from veil.objects.claims.views import shown
+from veil.objects.claims.views import to_kubernetes
 from veil.store.backup_records import RECORD
 from veil.wire.steering import place_of
 
@@ -24,7 +24,7 @@ WELL = [("True", "CopiesMade"), 0]
 
 def seen(home: BackupHome, name: str = "files") -> list[object]:
     """Returns the claim's conditions, and then its metric."""
-    conditions = shown(home.store.get(KIND, "default", name), home.store, home.clock)["status"].get("conditions", [])
+    conditions = to_kubernetes(home.store.get(KIND, "default", name), home.store, home.clock)["status"].get("conditions", [])
     samples = [one for family in backup_metrics(home.store, home.clock.now_s()) for one in family.samples]
     stopped = [one.value for one in samples if one.name == "veil_backup_stopped" and one.labels["claim"] == name]
     return [*((one["status"], one["reason"]) for one in conditions), *stopped]
@@ -85,6 +85,6 @@ async def test_veil_why_tells_the_wait_for_held_data_from_the_copies() -> None:
     home = BackupHome()
     await home.claim()
     unbound, held = {**home.store.get(KIND, "default", "files"), "status": {}}, {"type": "DataHeld", "reason": "DataHeld"}
-    assert condition_of(shown(unbound, home.store, home.clock))["reason"] == "ClaimUnused"
-    waiting = shown({**unbound, "status": {"held": held}}, home.store, home.clock)
+    assert condition_of(to_kubernetes(unbound, home.store, home.clock))["reason"] == "ClaimUnused"
+    waiting = to_kubernetes({**unbound, "status": {"held": held}}, home.store, home.clock)
     assert ([one["type"] for one in waiting["status"]["conditions"]], condition_of(waiting)) == (["DataHeld", "BackedUp"], held)

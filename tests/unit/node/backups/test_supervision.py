@@ -13,7 +13,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.leftovers import LEFT_S
 from veil.node.backups.supervision import COPIES_AT_ONCE
-from veil.objects.claims.views import shown
+from veil.objects.claims.views import to_kubernetes
 from veil.store.backup_records import backed_claims
 from veil.wire.codec import encode
 from veil.wire.released.sentences import CANNOT_RESTORE
@@ -49,7 +49,7 @@ async def test_a_node_that_was_off_catches_up_and_status_and_age_outlive_it() ->
     newest = home.status()["newestCopyTime"]
     home.dead.add(OLD)
     await home.skip(3 * DAY_S)
-    said = shown(home.store.get(KIND, "default", "files"), home.store)["status"]["veilBackup"]
+    said = to_kubernetes(home.store.get(KIND, "default", "files"), home.store)["status"]["veilBackup"]
     assert (said["newestCopyTime"], said["failing"]) == (newest, True)
     assert said["lastFailure"]["message"] == "old does not answer: it is down"
     assert figures(home)["veil_backup_age_seconds"] > 2 * figures(home)["veil_backup_period_seconds"]

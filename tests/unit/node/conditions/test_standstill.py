@@ -23,7 +23,7 @@ from veil.node.conditions.health import ConditionVerdict
 from veil.node.conditions.readiness import Readiness
 from veil.node.conditions.standstill import STANDSTILL_KEPT_S, THE_VOTE, StandstillWatch, blocks_come
 from veil.node.loop import LevelLoop
-from veil.objects.outcomes import sent
+from veil.objects.outcomes import while_sending
 from veil.wire.policy import ClusterPolicy, write_policy
 
 pytestmark = pytest.mark.looptime
@@ -129,7 +129,7 @@ async def test_a_write_that_a_shutdown_cuts_off_is_not_called_failed(tmp_path: P
     async with watching(DatedChain(), tmp_path) as (chain, _):
         write = asyncio.create_task(chain.set_policy(b"vote"))
         await asyncio.sleep(1)
-    with pytest.raises(DeadlineExceeded, match="whether it is stored is not known"), sent("it"):
+    with pytest.raises(DeadlineExceeded, match="whether it is stored is not known"), while_sending("it"):
         await write
 
 

@@ -12,7 +12,7 @@ from veil.channel.remarks import remarks_heard
 from veil.client.requests import APPLY
 from veil.errors import Conflict, Forbidden, LimitExceeded
 from veil.objects.contents import Contents
-from veil.objects.metadata.notes import following, shown_digest
+from veil.objects.metadata.notes import shown_digest, with_pod_notes
 from veil.objects.metadata.owners import row_of
 from veil.objects.metadata.resealing import NotesResealing
 from veil.objects.sealing import SEALED_BODY_MAX_BYTES
@@ -80,7 +80,7 @@ async def test_the_version_of_a_running_pod_counts_once(homes: Homes) -> None:
     await client.patch(made, resourceVersion=instance["metadata"]["resourceVersion"], annotations={"leader": "a"})
     with pytest.raises(Conflict):
         await client.patch(made, resourceVersion=instance["metadata"]["resourceVersion"], annotations={"leader": "b"})
-    instance = client.store.put(following(instance, client.stored(made)))
+    instance = client.store.put(with_pod_notes(instance, client.stored(made)))
     await client.patch(made, resourceVersion=instance["metadata"]["resourceVersion"], annotations={"leader": "b"})
 
 
