@@ -48,6 +48,15 @@ def as_remembered(plan: InstancePlan, planned: Planned, container: Container, hi
     return ended if final(plan, planned, ended, history, ContainerHealth()) else container
 
 
+def as_completed(plan: InstancePlan, planned: Planned, history: History) -> Container | None:
+    """Returns a container that had done its work before `veil node reset` removed it, so that it does not run again."""
+    if history.end.reason != COMPLETED or not history.has_ended:
+        return None
+    gone = Container(id=planned.spec.id, state=ContainerState.UNKNOWN, started_s=history.last_s, labels=planned.spec.labels)
+    remembered = as_remembered(plan, planned, gone, history)
+    return remembered if remembered.state is ContainerState.EXITED else None
+
+
 def container_reports(
     plan: InstancePlan, actual: Collection[Container], seen: Observation, address: str = ""
 ) -> tuple[ContainerReport, ...]:

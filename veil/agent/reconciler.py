@@ -13,7 +13,7 @@ from msgspec import structs
 from veil.agent.assignments import Assignments, Plans
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
-from veil.agent.ends import as_remembered, container_reports, last_end
+from veil.agent.ends import as_completed, as_remembered, container_reports, last_end
 from veil.agent.ephemeral import EphemeralContainers
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
@@ -276,7 +276,9 @@ class InstanceReconciler:
                 self._executor.remember(key, planned.name, replace(history, end=end))
             except StorageUnavailable as error:  # the status has to go out on a full disk too
                 log.warning("%s: the end of container %s is not recorded: %s", key.text, planned.name, error.message)
-        return list(there.values())
+        gone = [planned for planned in plan.containers if planned.spec.id not in there]
+        completed = [as_completed(plan, planned, self._executor.history(key, planned.name)) for planned in gone]
+        return [*there.values(), *filter(None, completed)]
 
     async def _decide(self, key: ReplicaKey, plan: InstancePlan) -> Decision:
         """Returns what to do now, and publishes the status on the way."""

@@ -9,19 +9,18 @@ import logging
 import signal
 from pathlib import Path
 
-from veil.agent.network.networks import networks_in
 from veil.agent.plan.keys import grace_of
 from veil.agent.plan.spec import GRACE_DEFAULT_S
 from veil.dev.layout import Layout, NodeRecord
 from veil.dev.nodes import CONTAINERD_NAMESPACE, containerd_of
 from veil.errors import VeilError
+from veil.node_reset.machine import remove_networks
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.machine.detached import kill_session, read_record
 from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.runtime.process import ProcessRuntime
-from veil.services.supervisor import end
 from veil.settings.loading import ENV_FILE, load_settings
 
 log = logging.getLogger(__name__)
@@ -50,7 +49,12 @@ async def remove_from_machine(layout: Layout, node: NodeRecord) -> None:
     """The containerd of a node, all that it runs, and their networks, mounts and cgroups."""
     directory = Path(node.directory)
     await containerd_of(layout, node.name).stop()
-    await _remove_networks(directory)
+    if (directory / ENV_FILE).exists():  # or it never ran
+        settings = load_settings(directory, {})
+        try:
+            await remove_networks(settings)
+        except VeilError as error:
+            log.warning("networks of %s: %s", settings.name, error.message)
     unmount_below(directory)  # volumes in memory
 
 
@@ -92,16 +96,3 @@ async def _running(runtime: Runtime) -> list[Container]:
 
 async def _end(runtime: Runtime, container: Container) -> None:
     await runtime.stop(container.id, grace_s=grace_of(container.labels, GRACE_DEFAULT_S))
-
-
-async def _remove_networks(directory: Path) -> None:
-    """Also where the plugins are not there any more: what they made is only a few rules of iptables then."""
-    if not (directory / ENV_FILE).exists():
-        return  # it never ran
-    settings = load_settings(directory, {})
-    await asyncio.to_thread(end, directory)
-    networks = networks_in(directory / "networks", subnet=settings.network_subnet, plugins=settings.cni_plugins)
-    try:
-        await networks.clear()
-    except VeilError as error:
-        log.warning("networks of %s: %s", settings.name, error.message)

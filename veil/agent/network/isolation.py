@@ -31,7 +31,7 @@ OWN_PORTS = (NAMES_PORT, SERVICES_PORT)
 """Instances ask for names and connect to services at these ports of the machine."""
 
 PASSING = "passing-blocks"
-"""This file lists the blocks that the node has opened in other programs' firewalls, so that it can close them again."""
+"""This file lists the subnet and the blocks that the node has opened in other programs' firewalls, to close them again."""
 
 
 class RefusedConnection(NamedTuple):
@@ -41,6 +41,14 @@ class RefusedConnection(NamedTuple):
     address: str
     protocol: str
     port: int
+
+
+def passing_blocks(root: Path) -> set[IPv4Network]:
+    """Returns what the node with its networks in ``root`` has opened in other programs' firewalls."""
+    try:
+        return set(map(IPv4Network, (root / PASSING).read_text().split()))
+    except (OSError, ValueError):
+        return set()
 
 
 class Isolation:
@@ -95,7 +103,7 @@ class Isolation:
 
     async def _pass_only(self, blocks: tuple[IPv4Network, ...]) -> None:
         async with self._changing:
-            before = await asyncio.to_thread(self._swap_record, blocks)
+            before = await asyncio.to_thread(self._swap_record, (self._subnet, *blocks))
             for block in before.union(self._passing or ()) - {self._subnet, *blocks}:
                 await let_pass_no_more(block, OWN_PORTS)
             for block in blocks:
@@ -104,9 +112,7 @@ class Isolation:
 
     def _swap_record(self, blocks: tuple[IPv4Network, ...]) -> set[IPv4Network]:
         """Records ``blocks``, and returns those of before. A full disk must not keep Instances from their rules."""
-        before: set[IPv4Network] = set()
-        with contextlib.suppress(OSError, ValueError):
-            before = set(map(IPv4Network, self._record.read_text().split()))
+        before = passing_blocks(self._record.parent)
         if before != set(blocks):
             try:
                 self._record.parent.mkdir(parents=True, exist_ok=True)
@@ -153,8 +159,11 @@ class Isolation:
 
     async def remove(self) -> None:
         """Removes all of the node's rules. Without nft there is none. Raises ContainerFailed."""
-        await self._pass_only(())
-        await let_pass_no_more(self._subnet, OWN_PORTS)
+        async with self._changing:
+            for block in {self._subnet, *passing_blocks(self._record.parent), *(self._passing or ())}:
+                await let_pass_no_more(block, OWN_PORTS)
+            self._record.unlink(missing_ok=True)
+            self._passing = None
         with contextlib.suppress(NotFound):
             await self._table.remove()
 

@@ -11,6 +11,7 @@ import click
 
 from veil.cli.connection import parse_duration
 from veil.cli.founding.backup import backup
+from veil.cli.founding.reset import reset
 from veil.cli.founding.restore import restore
 from veil.cli.groups import CommandGroup
 from veil.cli.nodes.cordon import cordon, drain, uncordon
@@ -55,6 +56,7 @@ for command in (init, cordon, uncordon, drain, evict, exposure, mark_down, node_
     node.add_command(command)
 node.add_command(backup)
 node.add_command(restore)
+node.add_command(reset)
 node.add_old_name("operator", set_operator)
 node.add_old_name("payee", set_payee)
 

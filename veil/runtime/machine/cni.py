@@ -13,6 +13,7 @@ Source: Container Network Interface specification 0.4.0.
 import asyncio
 import json
 import os
+import socket
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network
@@ -180,6 +181,8 @@ def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:
 
 async def remove_interface(name: str) -> None:
     """Removes a network interface. Not there = done."""
+    if name not in dict(socket.if_nameindex()).values():
+        return
     quiet = asyncio.subprocess.DEVNULL
     process = await subprocesses.start("ip", "link", "delete", name, stderr=quiet)
     await process.wait()

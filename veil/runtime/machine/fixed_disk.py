@@ -75,7 +75,7 @@ class FixedDisk:
     def make(self, size_bytes: int) -> None:
         """Makes and mounts an empty file system. The file gets its name once this machine has shown that it can use it."""
         draft = self.file.with_suffix(".new")
-        self._unmount()
+        self.unmount()
         draft.unlink(missing_ok=True)
         self._require_room(size_bytes)
         try:
@@ -118,7 +118,7 @@ class FixedDisk:
 
     def remove(self) -> None:
         """Removes the file system with all that is in it."""
-        self._unmount()
+        self.unmount()
         self.file.unlink(missing_ok=True)
 
     def _require_room(self, size_bytes: int) -> None:
@@ -136,7 +136,14 @@ class FixedDisk:
         with suppress(OSError):  # else fstrim gives free blocks to the host, until the next resize
             (self._device() / "queue/discard_max_bytes").write_text("0")
 
-    def _unmount(self) -> None:
+    def loop_devices(self) -> list[str]:
+        """Returns the loop devices that hold the file."""
+        if not self.file.exists():
+            return []
+        return _run("losetup", "--noheadings", "--output=NAME", "--associated", self.file).split()
+
+    def unmount(self) -> None:
+        """Unmounts the file system, if it is mounted. Its data stays in the file."""
         if os.path.ismount(self.point):
             queue = self._device() / "queue"
             libc.call("umount2", bytes(self.point), 0, about=self.point)
@@ -189,9 +196,10 @@ def _fallocate(handle: int, mode: int, start: int, end: int) -> None:
     libc.call("fallocate", handle, mode, ctypes.c_int64(start), ctypes.c_int64(end - start))
 
 
-def _run(program: str, *arguments: str | Path) -> None:
+def _run(program: str, *arguments: str | Path) -> str:
     if (path := shutil.which(program, path=search_path())) is None:
         raise OSError(errno.ENOENT, f"{program} is not installed")
     done = subprocesses.run([path, *map(str, arguments)], capture_output=True, text=True, errors="replace", check=False)
     if done.returncode:
         raise OSError(errno.EIO, done.stderr.strip().partition("\n")[0] or f"{program} ended with {done.returncode}")
+    return str(done.stdout)

@@ -41,9 +41,15 @@ async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
 async def let_pass_no_more(subnet: IPv4Network, ports: Collection[int]) -> None:
     """Removes the rules of :func:`let_pass`. Not there = done."""
     for rule in _rules(subnet, ports):
-        await _iptables("-D", *rule)
+        while await _iptables("-C", *rule) and await _iptables("-D", *rule):  # a restored dump can double them
+            continue
     if str(subnet) in await _zones():
         await _ask("firewall-cmd", _TRUSTED, f"--remove-source={subnet}")
+
+
+async def passing_rules(subnet: IPv4Network, ports: Collection[int]) -> list[str]:
+    """Returns the rules of :func:`let_pass` that iptables has."""
+    return [" ".join(rule) for rule in _rules(subnet, ports) if await _iptables("-C", *rule)]
 
 
 def forward_packets() -> None:

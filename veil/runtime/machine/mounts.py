@@ -45,12 +45,16 @@ def is_mounted_anywhere(name: str) -> bool:
     return any(f"/{name}{end}".encode() in listed for listed in seen for end in "/ ")
 
 
+def mounts_below(directory: Path) -> list[Path]:
+    """Returns the mount points at and below a directory, in the order they were mounted."""
+    below = os.path.join(directory, "")  # paths would cost more than the unmounting: every container has mounts
+    return [Path(point) for point, _ in _listed() if f"{point}/".startswith(below)]
+
+
 def unmount_below(directory: Path) -> None:
     """Unmounts all below a directory, the last mounted first; detached, so that nothing can hold one."""
-    below = os.path.join(directory, "")  # paths would cost more than the unmounting: every container has mounts
-    for point, _ in reversed(_listed()):
-        if f"{point}/".startswith(below):
-            unmount(Path(point))
+    for point in reversed(mounts_below(directory)):
+        unmount(point)
 
 
 def unmount(point: Path) -> None:

@@ -82,6 +82,12 @@ class FirewallTable:
         with _netfilter() as kernel:
             await _delete(kernel, self._there(kernel))
 
+    def names(self) -> set[str]:
+        """Returns the names under which the kernel has the table; none without nftables, or the right to ask."""
+        with contextlib.suppress(ContainerFailed, NotFound), _netfilter() as kernel:
+            return self._there(kernel)
+        return set()
+
     def _there(self, kernel: socket.socket) -> set[str]:
         return {name for name in _tables(kernel) if name.startswith(self._prefix)}
 

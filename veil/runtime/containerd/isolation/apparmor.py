@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -30,16 +31,28 @@ def load_profile(loaded: Path = LOADED) -> None:
 
     Under the systemd unit the node lacks the capability for this, and the unit has loaded the profile.
     """
-    if os.path.exists(loaded) and (problem := _run_parser()) and apparmor_profile(loaded) != OWN:
+    if os.path.exists(loaded) and (problem := _run_parser("--replace")) and apparmor_profile(loaded) != OWN:
         log.warning("the AppArmor profile %s cannot be loaded: %s", OWN, problem)
 
 
-def _run_parser() -> str:
+def unload_unused_profile(loaded: Path = LOADED, processes: Path = Path("/proc")) -> None:
+    """Unloads Veil's profile unless it confines a process, and warns if that fails. Blocks."""
+    if apparmor_profile(loaded) != OWN:
+        return
+    for label in (*processes.glob("[0-9]*/attr/current"), *processes.glob("[0-9]*/attr/apparmor/current")):
+        with suppress(OSError):  # it has ended
+            if OWN in label.read_text():
+                return
+    if problem := _run_parser("--remove"):
+        log.warning("the AppArmor profile %s stays until the next boot: %s", OWN, problem)
+
+
+def _run_parser(action: str) -> str:
     """Returns what went wrong; empty for nothing."""
     if (parser := shutil.which("apparmor_parser", path=search_path())) is None:
         return "the package apparmor is not installed"
     try:
-        command = [parser, "--replace", "--skip-cache", str(SOURCE)]
+        command = [parser, action, "--skip-cache", str(SOURCE)]
         done = subprocesses.run(command, capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return str(error)

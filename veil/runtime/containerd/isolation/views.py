@@ -84,6 +84,10 @@ class Views:
                 self._answers.end()
                 unmount(self._home)
 
+    def end_answers(self) -> None:
+        """Ends the answerers, whichever node has started them."""
+        self._answers.end()
+
     def add_to(self, runtime: Mapping[str, Any], spec: ContainerSpec, *, is_runc: bool) -> dict[str, Any]:
         """Returns the specification ``runtime`` with the container's view."""
         places = [place for place in PLACES.values() if os.path.exists(place)]

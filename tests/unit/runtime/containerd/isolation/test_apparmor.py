@@ -86,3 +86,17 @@ def test_the_profile_has_its_name_and_the_capabilities_of_containers() -> None:
     assert f"\nprofile {OWN} " in text
     (allowed,) = re.findall(r"^ *capability(.*),$", text, re.MULTILINE)
     assert {f"CAP_{name.upper()}" for name in allowed.split()} == set(CAPABILITIES)
+
+
+@pytest.mark.parametrize(("label", "after"), [(f"{OWN} (enforce)", OWN), ("unconfined", "")])
+def test_it_is_unloaded_only_if_it_confines_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, label: str, after: str
+) -> None:
+    monkeypatch.setattr(apparmor, "search_path", lambda: str(tmp_path))
+    (loaded := tmp_path / "profiles").write_text(f"{OWN} (enforce)\n")
+    (program := tmp_path / "apparmor_parser").write_text(f'#!/bin/sh\n[ "$1" = --remove ] && : >"{loaded}"\n')
+    program.chmod(0o755)
+    (tmp_path / "7/attr").mkdir(parents=True)
+    (tmp_path / "7/attr/current").write_text(label)
+    apparmor.unload_unused_profile(loaded, tmp_path)
+    assert apparmor_profile(loaded) == after

@@ -1,0 +1,176 @@
+"""Stops and deletes the containers of a stopped node, and what their runtime keeps for them.
+
+Nodes may share containerd, its namespace and their parent cgroup. A container is this node's if it logs into its directory.
+What nodes share goes with the last of them.
+"""
+
+import asyncio
+import logging
+import os
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from veil.agent.plan.keys import LABEL_NODE
+from veil.errors import ConfigInvalid, RuntimeUnavailable, VeilError
+from veil.node.instances.shutdown import stop_containers
+from veil.node.runtimes import make_runtime
+from veil.node_reset.footprint import Footprint
+from veil.node_reset.processes import carriers_of, shims_of
+from veil.runtime.containerd.connection import ContainerdConnection
+from veil.runtime.containerd.isolation.apparmor import unload_unused_profile
+from veil.runtime.containerd.records import STDOUT, limits_of
+from veil.runtime.containerd.removal import folders_of, remove_folders, remove_namespace
+from veil.runtime.daemon import PrivateContainerd
+from veil.runtime.machine.detached import children_of
+from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.leftovers import cgroup_members, cgroup_roots, kill_all, remove_cgroups
+from veil.settings.node import NodeSettings
+
+log = logging.getLogger(__name__)
+
+GRACE_MAX_S = 300.0
+"""The longest grace period that a container gets, as at a shutdown of the machine."""
+
+_GROUPS = ("guests", "own", "services", "answers")
+"""A node makes these cgroups below its parent."""
+
+
+async def remove_containers(footprint: Footprint) -> list[str]:
+    """Returns what is left. Raises VeilError while containers may still run."""
+    settings = footprint.settings
+    if settings.runtime == "containerd":
+        return await _remove_from_containerd(footprint)
+    if not footprint.has_run:
+        return []
+    if settings.runtime == "docker" and not settings.name:
+        raise ConfigInvalid("Docker knows the node's containers by VEIL_NODE_NAME, which is not set", hint="set it")
+    await _stop_gracefully(settings)
+    return await _delete(settings)
+
+
+async def _remove_from_containerd(footprint: Footprint) -> list[str]:
+    private = _private_containerd(footprint)
+    if private is not None and private.has_containers():
+        await private.start()
+    left = []
+    if footprint.has_run and (private is None or private.process is not None):
+        left = await _empty_namespace(footprint)
+    if private is not None:
+        await private.stop()
+        await asyncio.to_thread(remove_tree, private.directory / "root")
+    await asyncio.to_thread(_end_carriers, footprint.directory)
+    if footprint.has_run and not footprint.neighbours:
+        await asyncio.to_thread(unload_unused_profile)
+    return left
+
+
+def _private_containerd(footprint: Footprint) -> PrivateContainerd | None:
+    """Returns the containerd that `veil dev` has given the node."""
+    home = footprint.directory / "containerd"
+    if not (home / "snapshotter").is_file():
+        return None
+    named = footprint.settings.containerd_socket.parent  # its cgroup's name depends on the spelling
+    return PrivateContainerd(named if named.resolve() == home else home, home.with_suffix(".log"))
+
+
+async def _empty_namespace(footprint: Footprint) -> list[str]:
+    settings, left = footprint.settings, []
+    connection = ContainerdConnection(settings.containerd_socket, settings.containerd_namespace)
+    try:
+        records = await _records(connection, footprint.directory)
+        if own := [record for record in records or () if _is_own(record, settings)]:
+            settings = replace(settings, cgroup_parent=_parent_of(own[0]), containerd_snapshotter=own[0].snapshotter)
+            for name in {record.labels[LABEL_NODE] for record in own}:
+                await _stop_gracefully(replace(settings, name=name))
+            left += await _delete(settings, {record.id for record in own})
+        is_shared = len(records or ()) > len(own) or footprint.shares("containerd_socket", "containerd_namespace")
+        if is_shared:
+            log.warning("containerd's namespace %s stays with its images, because others use it", connection.namespace)
+        elif records is not None:
+            await remove_namespace(connection)
+    finally:
+        await connection.close()
+    await asyncio.to_thread(_end_carriers, footprint.directory)
+    if not is_shared and (records is not None or not _has_containers(settings.cgroup_parent)):
+        left += await asyncio.to_thread(_remove_folders_and_cgroups, replace(footprint, settings=settings))
+    return left
+
+
+async def _records(connection: ContainerdConnection, directory: Path) -> list[Any] | None:
+    """Returns None where containerd is off or uninstalled, and the node runs nothing. Raises RuntimeUnavailable."""
+    try:
+        return list((await connection.call("containers", "List")).containers)
+    except RuntimeUnavailable as error:
+        if shims := shims_of(directory):
+            raise RuntimeUnavailable(
+                f"{len(shims)} containers are left: {error.message}", hint="start containerd, and run the command again"
+            ) from error
+        log.warning("%s. To remove the node's images, start it and run the command again", error.message)
+        return None
+
+
+def _is_own(record: Any, settings: NodeSettings) -> bool:
+    if LABEL_NODE not in record.labels:
+        return False
+    output = Path(record.labels.get(STDOUT, "/")).resolve()
+    has_moved = record.labels[LABEL_NODE] == settings.name and not output.parent.exists()
+    return has_moved or output.is_relative_to((settings.directory / "logs").resolve())
+
+
+def _parent_of(record: Any) -> str:
+    group = Path(limits_of(record)[0]).parent
+    return str(group.parent if group.name in _GROUPS else group)
+
+
+def _has_containers(parent: str) -> bool:
+    return bool({*cgroup_members(parent)} - {*cgroup_members(f"{parent}/answers")})
+
+
+async def _stop_gracefully(settings: NodeSettings) -> None:
+    try:
+        await stop_containers(settings, grace_max_s=GRACE_MAX_S)
+    except RuntimeUnavailable:
+        raise
+    except VeilError as error:
+        log.warning("a container is killed: %s", error.message)
+
+
+async def _delete(settings: NodeSettings, ids: Collection[str] | None = None) -> list[str]:
+    """Deletes these containers, or all that the runtime lists. Returns what is left."""
+
+    async def present() -> list[str]:
+        return [container.id for container in await runtime.list() if ids is None or container.id in ids]
+
+    runtime = make_runtime(settings, for_containers=False)
+    await runtime.start_driver()
+    try:
+        for id in await present():
+            await runtime.delete(id)
+        return [f"container {id}" for id in await present()]
+    finally:
+        await runtime.close()
+
+
+def _end_carriers(directory: Path) -> None:
+    for process in carriers_of(directory):
+        kill_all([process, *children_of(process)])
+
+
+def _remove_folders_and_cgroups(footprint: Footprint) -> list[str]:
+    """The parent cgroup may be the operator's, with other programs in it. Returns what is left."""
+    settings = footprint.settings
+    socket, namespace, parent = settings.containerd_socket, settings.containerd_namespace, settings.cgroup_parent
+    remove_folders(socket, namespace, parent)
+    groups = [f"{parent}/answers/{namespace}"]
+    if not footprint.shares("cgroup_parent") and not any(cgroup_members(f"{parent}/{name}") for name in _GROUPS):
+        groups = [f"{parent}/{name}" for name in _GROUPS]
+        for group in groups:
+            remove_cgroups(group)
+        for root in cgroup_roots():
+            with suppress(OSError):
+                os.rmdir(f"{root}/{parent}")
+    left = [f"cgroup {group}" for group in groups if any(os.path.isdir(f"{root}/{group}") for root in cgroup_roots())]
+    return left + [f"folder {folder}" for folder in folders_of(socket, namespace)]

@@ -1,0 +1,71 @@
+"""Deletes the files that the operator has named: only those that a node makes, and never through a mount or a link."""
+
+import os
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from veil.agent.volumes.guest_claims import MOVING
+from veil.agent.volumes.made_claims import DISK_MARK, NO_DISK, MadeClaims
+from veil.datasets.rules_file import DEFAULT_FILE, datasets_in, read_content
+from veil.errors import Conflict
+from veil.node_backup.contents import FileFate, fate_of
+from veil.node_reset.footprint import MARKS
+from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.mounts import mounts_below
+from veil.settings.node import NodeSettings
+
+_RECORDS = "claims-made"
+"""With these records a node tells a claim whose data is gone from a new one. They stay as long as keys or claims do."""
+
+
+def claim_folders(directory: Path) -> list[Path]:
+    return [path for path in (directory / "claims").glob("*") if re.match(r"[0-9a-f]{64}\.", path.name)]
+
+
+def named_files(settings: NodeSettings, *, keys: bool, claims: bool) -> list[Path]:
+    """Returns what to delete, in an order after which a second run goes on. Raises Conflict, ManifestInvalid, OSError."""
+    directory, paths = settings.directory, []
+    root = directory / "claims"
+    if claims:
+        if MadeClaims(root).lacks_disk():
+            raise Conflict(NO_DISK, hint=f"mount it at {root}, or leave out --delete-claims")
+        paths += [*claim_folders(directory), root / MOVING, directory / "share.img"]
+    keeps_claims = not claims and (claim_folders(directory) or MadeClaims(root).lacks_disk())
+    if not keeps_claims and (keys or (claims and not (directory / "peer.key").exists())):
+        paths += [directory / _RECORDS, root / DISK_MARK]
+    if keys:
+        own = [path for path in directory.glob("*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)]
+        paths += sorted((path for path in own if path.name not in (_RECORDS, "lost+found")), key=lambda path: path.name in MARKS)
+    paths = [path.parent.resolve() / path.name for path in paths if os.path.lexists(path)]
+    for data in _operators_data(settings) if paths else ():
+        if any(map(data.resolve().is_relative_to, paths)):
+            raise Conflict(f"{data} is the operator's data, and would be deleted with the node's", hint="move it elsewhere")
+    return paths
+
+
+def delete(directory: Path, paths: Sequence[Path]) -> list[str]:
+    """Deletes ``paths``, and the directory if that empties it. Returns what is left. Raises Conflict, OSError."""
+    for path in paths:
+        if points := mounts_below(path):
+            raise Conflict(f"{points[0]} is mounted, so no file was deleted", hint="unmount it, and run the command again")
+    for path in paths:
+        if path.is_dir() and not path.is_symlink():
+            remove_tree(path)
+        else:
+            path.unlink(missing_ok=True)
+        if os.path.lexists(path):
+            return [f"folder {path}"]
+    for folder in (directory / "claims", directory):
+        with suppress(OSError):
+            folder.rmdir()
+    return []
+
+
+def _operators_data(settings: NodeSettings) -> list[Path]:
+    """Returns the folders that the operator gives to workloads and their backups, as far as they exist."""
+    rules = settings.datasets or settings.directory / DEFAULT_FILE
+    datasets = datasets_in(read_content(rules, required=False), rules).values()
+    folders = [*settings.host_paths, *settings.backups.folders, *(dataset.path for dataset in datasets)]
+    return [folder for folder in folders if os.path.lexists(folder)]

@@ -1,0 +1,56 @@
+"""Takes the steps of a reset in order. Each can be repeated.
+
+The node stops first, so that it starts nothing again. The firewall stays until no container runs. The chain stops last.
+"""
+
+import asyncio
+import os
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
+
+from veil.errors import ConfigInvalid, Conflict, Forbidden
+from veil.node.lock import only_node
+from veil.node_reset import files, services
+from veil.node_reset.containers import remove_containers
+from veil.node_reset.footprint import Footprint
+from veil.node_reset.machine import left_processes, remove_networks_and_mounts
+
+Step = Callable[[str], AbstractContextManager[None]]
+"""Shows that the step with this text is under way."""
+
+
+def check_reset(footprint: Footprint, *, keys: bool, claims: bool) -> None:
+    """Raises VeilError for a reset that cannot succeed, before anything has changed."""
+    if footprint.settings.runtime == "kubernetes":
+        raise ConfigInvalid("this node runs pods in a Kubernetes cluster", hint="remove it with `helm uninstall`")
+    if footprint.has_run and footprint.settings.runtime == "containerd" and os.geteuid() != 0:
+        raise Forbidden("only root can remove containers, mounts and firewall rules", hint="run the command as root")
+    if footprint.is_node:
+        files.named_files(footprint.settings, keys=keys, claims=claims)
+
+
+def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) -> None:
+    """Raises Conflict with all that is left, or the VeilError or OSError of a step."""
+    directory, left = footprint.directory, []
+    with step("node stopped"):
+        services.stop_node(directory)
+    with step("containers stopped, each within its grace period, and removed"):
+        services.stop_containers_unit(directory)
+        with only_node(directory) if footprint.has_run and (directory / "journal.db").exists() else nullcontext():
+            left += asyncio.run(remove_containers(footprint))
+    if footprint.is_node:
+        with step("links, firewall rules and mounts removed"):
+            _refuse(left + asyncio.run(remove_networks_and_mounts(footprint)))
+    with step("all services stopped"):
+        services.stop_chain(directory)
+        _refuse(left + left_processes(directory))
+    if footprint.is_node and (keys or claims):
+        with step("files deleted"):
+            _refuse(files.delete(directory, files.named_files(footprint.settings, keys=keys, claims=claims)))
+
+
+def _refuse(left: Sequence[str]) -> None:
+    if left:
+        raise Conflict(
+            "\n".join(["these are left on the machine:", *left]), hint="end the programs that use them, and run the command again"
+        )
